@@ -176,7 +176,8 @@ pub(crate) enum Repeat {
 pub(crate) enum Order {
     /// After the response to the previous request.
     InOrder,
-    /// While earlier requests of the same API are pending. Responses keep the order of the requests.
+    /// While earlier requests of the same API are pending. Responses keep the order of the requests. The API must
+    /// submit its command with its first poll, or keep the commands in order itself.
     Overlaps,
 }
 
@@ -253,7 +254,7 @@ apis! {
     fetch                           FetchRequest                        Once    InOrder  Filtered Local;
     list_offsets                    ListOffsetsRequest                  Repeats InOrder  Checked  Current;
     metadata                        MetadataRequest                     Repeats InOrder  Checked  Forwarded;
-    offset_commit                   OffsetCommitRequest                 Once    InOrder  Checked  Coordinator;
+    offset_commit                   OffsetCommitRequest                 Once    Overlaps Checked  Coordinator;
     offset_fetch                    OffsetFetchRequest                  Repeats InOrder  Checked  Coordinator;
     find_coordinator                FindCoordinatorRequest              Repeats InOrder  Checked  Current;
     join_group                      JoinGroupRequest                    Once    InOrder  Checked  Coordinator;

@@ -1,7 +1,8 @@
 //! Runs the state machine and the log, one thread at a time, and sends no reply before it is durable.
 //!
 //! Every answer is stamped with the end of the log when it was computed, and leaves when all before that is durable. So
-//! neither a write nor a read shows what a crash could take back, and no API has to wait itself.
+//! neither a write nor a read shows what a crash could take back, and no API has to wait itself. The one exception is
+//! a step of a transaction whose reply the core has marked as early.
 
 mod admission;
 mod clock;
@@ -17,6 +18,7 @@ mod housekeeping;
 mod import;
 mod leader;
 mod lease_waiters;
+mod linger;
 mod live_access;
 mod live_settings;
 mod live_tokens;
@@ -87,7 +89,7 @@ use ottla_sync::Mutex;
 use ottla_types::{LogPosition, Millis};
 use shared_shard::SharedShard;
 use std::sync::Arc;
-use submission::{ProduceSubmission, Submission, Submitted};
+use submission::{LateSubmission, ProduceSubmission, Submission, Submitted};
 use tokio::sync::oneshot;
 
 /// Why the host gives no answer.
@@ -202,6 +204,24 @@ impl Host {
         reply.await.map_err(|_| HostError::Gone)?
     }
 
+    /// As [`Host::submit`], for a command that is made from the state just before its step. Unlike a read followed by
+    /// a command, it takes its place in the order with its first poll. Also returns what `make` has seen.
+    pub(crate) async fn submit_with<C: Command, T: Send + 'static>(
+        &self,
+        make: impl FnOnce(&Shard) -> (C, T) + Send + 'static,
+    ) -> Result<(C::Reply, T), HostError> {
+        let (caller, reply) = oneshot::channel();
+        let (observer, seen) = oneshot::channel();
+        let submission = LateSubmission(move |shard: &Shard| {
+            let (command, seen) = make(shard);
+            drop(observer.send(seen));
+            Submitted { command, caller }
+        });
+        self.send(Message::Submit(Box::new(submission), self.asked()))?;
+        let reply = reply.await.map_err(|_| HostError::Gone)??;
+        Ok((reply, seen.await.map_err(|_| HostError::Gone)?))
+    }
+
     /// Submits a command whose reply is not needed. A host that is gone ignores it.
     pub(crate) fn submit_detached(&self, command: impl Command) {
         let (caller, _) = oneshot::channel();
@@ -240,7 +260,7 @@ impl Host {
         self.read_as(ReadScope::All, look).await
     }
 
-    /// As [`Host::read`], for a look at topics, configuration, rights and nodes only. On a disk it does not wait for
+    /// As [`Host::read`], for a look at topics, configuration, rights and nodes only. It does not wait for
     /// the records of partitions, transactions, groups and offsets. Between two turns it needs no lock, and the time
     /// that it gets is that of the last turn.
     ///

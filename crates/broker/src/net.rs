@@ -71,6 +71,15 @@ pub(crate) enum BeginError {
 /// A request that has begun. It is polled once at that moment, and later in the order of the requests.
 pub(crate) type ReplyFuture = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
+/// A kind of request that overlaps with its like, so that they share writes to the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Overlap {
+    /// Requests with records.
+    Records,
+    /// Commits of offsets. They are small, and a client may send one for each record that it reads.
+    Commits,
+}
+
 /// A change in the number of connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConnectionEvent {
@@ -156,6 +165,7 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
     /// Counts a connection that was opened, closed or rejected.
     fn connection_event(&self, event: ConnectionEvent);
 
-    /// Whether a request that starts with these bytes may begin before earlier requests of the same kind are answered.
-    fn may_overlap(&self, head: &[u8]) -> bool;
+    /// The kind of a request that may begin before earlier ones of that kind are answered. `head` is the whole request,
+    /// or the first bytes of a large one, in which case the connection asks again when it has the rest.
+    fn overlap(&self, head: &[u8]) -> Option<Overlap>;
 }

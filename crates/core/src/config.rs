@@ -4,6 +4,7 @@ mod broker;
 mod check;
 mod client_metrics;
 mod consistency;
+mod early_acks;
 mod group;
 mod group_key;
 mod ignored;

@@ -38,12 +38,12 @@ impl<R: Send + 'static> Ticket<R> {
     /// # Errors
     /// The reply belongs to another ticket, and is given back.
     pub fn open(self, reply: Reply) -> Result<R, Reply> {
-        let Reply { ticket, value } = reply;
+        let Reply { ticket, value, is_early } = reply;
         if ticket != self.id {
-            return Err(Reply { ticket, value });
+            return Err(Reply { ticket, value, is_early });
         }
         // `Effects::reply` is the only maker of replies and takes the type from the ticket, so this cannot fail either.
-        value.downcast().map(|value| *value).map_err(|value| Reply { ticket, value })
+        value.downcast().map(|value| *value).map_err(|value| Reply { ticket, value, is_early })
     }
 }
 
@@ -73,12 +73,18 @@ impl<R> fmt::Debug for Ticket<R> {
 pub struct Reply {
     ticket: TicketId,
     value: Box<dyn Any + Send>,
+    is_early: bool,
 }
 
 impl Reply {
     /// The ticket of the command.
     pub fn ticket(&self) -> TicketId {
         self.ticket
+    }
+
+    /// Whether the host may send it before the log is durable (T-301). Only this crate can make such a reply.
+    pub fn is_early(&self) -> bool {
+        self.is_early
     }
 }
 
@@ -102,7 +108,7 @@ pub struct RecordPosition {
 pub enum Effect {
     /// Append this record to the log, then apply it.
     Append(LogRecord),
-    /// Send this reply once everything appended so far is durable.
+    /// Send this reply once everything appended so far is durable, unless it is [early](Reply::is_early).
     Reply(Reply),
     /// More of this partition can be read: its high watermark or last stable offset moved.
     Advanced(TopicPartition),
@@ -124,7 +130,14 @@ impl Effects {
 
     /// Replies to a command.
     pub fn reply<R: Send + 'static>(&mut self, ticket: Ticket<R>, reply: R) {
-        self.queue.push(Effect::Reply(Reply { ticket: ticket.id, value: Box::new(reply) }));
+        self.queue.push(Effect::Reply(Reply { ticket: ticket.id, value: Box::new(reply), is_early: false }));
+    }
+
+    /// Marks the reply with which a step has ended as early, if it meets the condition.
+    pub(crate) fn make_early_if(&mut self, condition: impl FnOnce(&Reply) -> bool) {
+        if let Some(Effect::Reply(reply)) = self.queue.last_mut() {
+            reply.is_early = condition(reply);
+        }
     }
 
     /// Wakes the readers of a partition.

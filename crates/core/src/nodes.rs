@@ -40,8 +40,10 @@ pub const REGISTRY_LEVEL: i16 = 4;
 pub const HISTORY_LEVEL: i16 = 5;
 /// The level from which the schema registry stores default metadata, compatibility groups and the like.
 pub const CONTRACTS_LEVEL: i16 = 6;
+/// The level from which the log holds permits for early acknowledgements.
+pub const EARLY_ACKS_LEVEL: i16 = 7;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = CONTRACTS_LEVEL;
+pub const MAX_LEVEL: i16 = EARLY_ACKS_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

@@ -193,7 +193,8 @@ impl Offsets {
             TransactionRecord::ProducerIdsReserved(_)
             | TransactionRecord::TransactionUpdated(_)
             | TransactionRecord::TransactionExtended(_)
-            | TransactionRecord::TransactionForgotten(_) => {}
+            | TransactionRecord::TransactionForgotten(_)
+            | TransactionRecord::PermitChanged(_) => {}
         }
     }
 

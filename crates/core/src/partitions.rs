@@ -283,7 +283,8 @@ impl Partitions {
             TransactionRecord::ProducerIdsReserved(_)
             | TransactionRecord::TransactionUpdated(_)
             | TransactionRecord::TransactionExtended(_)
-            | TransactionRecord::TransactionForgotten(_) => {}
+            | TransactionRecord::TransactionForgotten(_)
+            | TransactionRecord::PermitChanged(_) => {}
         }
     }
 

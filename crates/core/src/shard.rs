@@ -1,6 +1,7 @@
 //! The single writer: all state machines behind step, apply and deadline.
 
 mod changes;
+mod early_acks;
 mod hidden_topics;
 mod invariants;
 mod retention;
@@ -148,7 +149,11 @@ impl Shard {
         let limit = self.catalog.settings().memory.state;
         out.room = self.memory_baseline.room(limit, used, self.partitions.list_bytes);
         let first_effect = out.count();
-        self.route(now, input, out);
+        if self.transactions.uses_permits() {
+            self.route_with_permits(now, input, out);
+        } else {
+            self.route(now, input, out);
+        }
         self.memory_refusals += u64::from(out.room.has_refused);
         if DEBUG_CHECKS {
             self.check_decisions(out, first_effect);
@@ -179,7 +184,10 @@ impl Shard {
     fn route(&mut self, now: Millis, input: Input, out: &mut Effects) {
         match input {
             Input::Tick => self.tick(now, out),
-            Input::Durable(position) => self.partitions.durable(position, out),
+            Input::Durable(position) => {
+                self.transactions.durable(position);
+                self.partitions.durable(position, out);
+            }
             Input::Attributed(author, input) => {
                 let first = out.count();
                 self.route(now, *input, out);
@@ -246,7 +254,7 @@ impl Shard {
             LogRecord::Partitions(record) => self.partitions.apply(at, record),
             LogRecord::Transactions(record) => {
                 self.partitions.apply_transaction(at.position, record);
-                self.transactions.apply(record, &self.reach);
+                self.transactions.apply(at.position, record, &self.reach);
                 self.offsets.apply_transaction(record);
             }
             LogRecord::Groups(record) => {

@@ -6,6 +6,7 @@ mod end_txn;
 mod filter;
 mod init_producer_id;
 mod invariants;
+mod permits;
 mod producer_ids;
 mod transaction;
 
@@ -15,6 +16,7 @@ pub use command::{
     NotOpen, TransactionCheck, TransactionClaim, TransactionCommand, TransactionError,
 };
 pub use filter::TransactionFilter;
+pub(crate) use permits::Treatment;
 pub use transaction::Transaction;
 
 use crate::config::Settings;
@@ -24,7 +26,8 @@ use ottla_types::record::{
     LogRecord, SnapshotUnit, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
     TransactionState, TransactionStatus, TransactionUpdated,
 };
-use ottla_types::{Millis, Offset, ProducerId, TopicPartition};
+use ottla_types::{LogPosition, Millis, Offset, ProducerId, TopicPartition};
+use permits::Permits;
 use producer_ids::ProducerIds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -71,6 +74,7 @@ pub struct Transactions {
     open: BTreeSet<(Millis, String)>,
     /// The others by the time of their last change (T-143).
     idle: BTreeSet<(Millis, String)>,
+    permits: Permits,
     max_timeout: Millis,
     expiration: Millis,
     /// Epoch of the coordinator in markers (T-121). It is 0 as long as one node coordinates all transactional ids.
@@ -85,6 +89,7 @@ impl Transactions {
             table: BTreeMap::new(),
             open: BTreeSet::new(),
             idle: BTreeSet::new(),
+            permits: Permits::default(),
             max_timeout: settings.transaction_max_timeout,
             expiration: settings.transactional_id_expiration,
             coordinator_epoch: 0,
@@ -158,6 +163,7 @@ impl Transactions {
                 let reply = self.end_txn(now, &command, others.markers, out);
                 out.reply(ticket, reply);
             }
+            TransactionCommand::WithdrawPermits => self.withdraw_permits(out),
             TransactionCommand::AbortTransaction(command, ticket) => {
                 let reply = self.abort_transaction(now, &command, others.markers, out);
                 out.reply(ticket, reply);
@@ -168,7 +174,11 @@ impl Transactions {
     /// Aborts an overdue transaction and forgets expired ids. One transaction in a step: the markers of the next take
     /// offsets after those of this one. The deadline stays in the past until none is overdue.
     pub(crate) fn tick(&mut self, now: Millis, markers: MarkerContext<'_>, out: &mut Effects) {
+        if self.abort_inherited(now, markers, out) {
+            return;
+        }
         self.abort_overdue(now, markers, out);
+        self.permits.sweep(now, out);
         self.forget_idle(now, out);
     }
 
@@ -181,11 +191,11 @@ impl Transactions {
         }
     }
 
-    /// When the next transaction is overdue or the next id expires.
+    /// When the next transaction is overdue, the next id expires, or permits need attention.
     pub(crate) fn deadline(&self) -> Option<Millis> {
         let overdue = self.open.first().map(|(due, _)| due.after(Millis(1)));
         let expiry = self.idle.first().map(|(updated, _)| updated.after(self.expiration));
-        overdue.into_iter().chain(expiry).min()
+        overdue.into_iter().chain(expiry).chain(self.permits.deadline()).min()
     }
 
     /// The log refused a record of the last step.
@@ -193,7 +203,7 @@ impl Transactions {
         self.ids.refused();
     }
 
-    pub(crate) fn apply(&mut self, record: &TransactionRecord, reach: &Reach) {
+    pub(crate) fn apply(&mut self, at: LogPosition, record: &TransactionRecord, reach: &Reach) {
         let covers = |state: &TransactionState| {
             reach.covers(|| SnapshotUnit::TransactionalId(state.transactional_id.clone()))
         };
@@ -201,25 +211,33 @@ impl Transactions {
             TransactionRecord::ProducerIdsReserved(reserved) => self.ids.apply(reserved),
             TransactionRecord::TransactionUpdated(updated) => {
                 if covers(&updated.state) {
-                    self.apply_updated(updated);
+                    self.apply_updated(at, updated);
                 }
             }
             TransactionRecord::TransactionExtended(extended) => self.apply_extended(extended),
             TransactionRecord::TransactionEnded(ended) => {
                 if covers(&ended.state) {
-                    self.apply_ended(ended);
+                    self.apply_ended(at, ended);
                 }
             }
             TransactionRecord::TransactionForgotten(forgotten) => self.apply_forgotten(forgotten),
+            TransactionRecord::PermitChanged(changed) => {
+                if self.table.contains_key(&changed.transactional_id) {
+                    self.permits.apply(at, changed);
+                }
+            }
         }
     }
 
-    fn apply_updated(&mut self, updated: &TransactionUpdated) {
-        self.put(Transaction {
-            state: updated.state.clone(),
-            partitions: updated.partitions.iter().copied().collect(),
-            offset_partitions: updated.offset_partitions.iter().copied().collect(),
-        });
+    fn apply_updated(&mut self, at: LogPosition, updated: &TransactionUpdated) {
+        self.put(
+            at,
+            Transaction {
+                state: updated.state.clone(),
+                partitions: updated.partitions.iter().copied().collect(),
+                offset_partitions: updated.offset_partitions.iter().copied().collect(),
+            },
+        );
     }
 
     fn apply_extended(&mut self, extended: &TransactionExtended) {
@@ -232,18 +250,22 @@ impl Transactions {
         }
     }
 
-    fn apply_ended(&mut self, ended: &TransactionEnded) {
-        self.put(Transaction {
-            state: ended.state.clone(),
-            partitions: BTreeSet::new(),
-            offset_partitions: BTreeSet::new(),
-        });
+    fn apply_ended(&mut self, at: LogPosition, ended: &TransactionEnded) {
+        self.put(
+            at,
+            Transaction {
+                state: ended.state.clone(),
+                partitions: BTreeSet::new(),
+                offset_partitions: BTreeSet::new(),
+            },
+        );
     }
 
     fn apply_forgotten(&mut self, forgotten: &TransactionForgotten) {
         if let Some(gone) = self.table.remove(&forgotten.transactional_id) {
             self.bytes -= transaction_bytes(&gone);
             self.unlist(&gone.state);
+            self.permits.forget(&forgotten.transactional_id);
         }
     }
 
@@ -264,15 +286,17 @@ impl Transactions {
                 partitions: known.partitions.iter().copied().collect(),
                 offset_partitions: known.offset_partitions.iter().copied().collect(),
             })));
+            rows.extend(self.permits.snapshot_of(transactional_id).map(LogRecord::from));
         }
     }
 
-    fn put(&mut self, next: Transaction) {
+    fn put(&mut self, position: LogPosition, next: Transaction) {
         let name = next.state.transactional_id.clone();
         if let Some(before) = self.table.get(&name) {
             self.bytes -= transaction_bytes(before);
             let before = before.state.clone();
             self.unlist(&before);
+            self.permits.apply_state(position, &before, &next.state);
         }
         match due(&next.state) {
             (true, at) => self.open.insert((at, name.clone())),

@@ -4,6 +4,7 @@
 
 mod clock;
 mod compacting;
+mod early_acks;
 mod ending;
 mod idempotence;
 mod law;

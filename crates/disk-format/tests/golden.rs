@@ -572,6 +572,7 @@ fn records() -> Vec<LogRecord> {
         placements(),
         transactions(),
         vec![LogRecord::TimeMarked(TimeMarked { at: Millis(9) })],
+        vec![PermitChanged { transactional_id: "pipeline-1".to_owned(), permit: Permit::AllSteps }.into()],
         deletions(),
         groups(),
         offsets(),

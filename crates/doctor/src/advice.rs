@@ -73,6 +73,7 @@ pub(crate) fn fix(code: Code, software: Option<&str>) -> String {
              restarts.",
             library.transactional_id()
         ),
+        Code::SlowTransactionSteps => slow_steps(library),
         Code::TransactionTimeout => {
             let setting = library.setting([
                 "transaction.timeout.ms",
@@ -83,6 +84,19 @@ pub(crate) fn fix(code: Code, software: Option<&str>) -> String {
             format!("Process fewer records per transaction, or raise {setting} on the producer.")
         }
     }
+}
+
+fn slow_steps(library: Library) -> String {
+    match library {
+        Library::Java | Library::Librdkafka | Library::FranzGo => {
+            "Add this id to the broker's ottla.transactions.early.ack.pattern, so that its steps don't wait. A crash \
+             of the leader then aborts its current transaction."
+        }
+        Library::Sarama | Library::Python | Library::Other => {
+            "Process more records per transaction, or give the cluster a WAL."
+        }
+    }
+    .to_owned()
 }
 
 fn auto_commit(library: Library) -> String {

@@ -89,6 +89,8 @@ pub enum Ending {
     Timeout(i64),
     /// Another producer has taken its transactional id.
     Fenced,
+    /// A crash may have lost steps that were acknowledged early.
+    LostSteps,
     /// It was aborted, and the cause is not known. A later event may name it.
     UnexplainedAbort,
 }

@@ -22,6 +22,8 @@ pub enum Code {
     TransactionalIdPerTransaction,
     /// A producer has tried to continue a transaction that had timed out.
     TransactionTimeout,
+    /// A pipeline spends most of its time waiting for the steps inside its transactions to become durable.
+    SlowTransactionSteps,
 }
 
 impl Code {
@@ -34,6 +36,7 @@ impl Code {
         Code::SharedTransactionalId,
         Code::TransactionalIdPerTransaction,
         Code::TransactionTimeout,
+        Code::SlowTransactionSteps,
     ];
 
     /// The stable name, as in JSON, logs and metrics.
@@ -46,6 +49,7 @@ impl Code {
             Code::SharedTransactionalId => "shared-transactional-id",
             Code::TransactionalIdPerTransaction => "transactional-id-per-transaction",
             Code::TransactionTimeout => "transaction-timeout",
+            Code::SlowTransactionSteps => "slow-transaction-steps",
         }
     }
 
@@ -62,6 +66,9 @@ impl Code {
                 "Each transaction uses a new transactional id, so a crash blocks consumers until the timeout."
             }
             Code::TransactionTimeout => "A transaction took longer than its timeout and was aborted.",
+            Code::SlowTransactionSteps => {
+                "A pipeline spends most of its time waiting for the steps inside its transactions."
+            }
         }
     }
 }

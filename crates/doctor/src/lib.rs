@@ -20,6 +20,7 @@ mod story;
 mod symptom;
 mod table;
 mod traffic;
+mod waits;
 
 pub use event::{
     Ending, InputPosition, Membership, Partition, ProducerKey, Sender, TopicKey, TransactionalRequest,

@@ -184,7 +184,31 @@ impl Observer {
                 self.symptoms.push(Symptom { clients, ..of_input(input, *partition, evidence) });
             }
         }
+        if let Some(input) = transaction.inputs.first().filter(|_| ending == Ending::Commit)
+            && let Some(evidence) = owner.waits.judge_commit(now)
+        {
+            self.symptoms.push(Symptom {
+                evidence,
+                group: Some(Arc::clone(&input.group)),
+                transactional_id: Some(transactional_id.into()),
+                partition: None,
+                clients: vec![owner.client.clone()],
+            });
+        }
         transaction.shrink();
+    }
+
+    /// A step inside a transaction of this id has waited for the log until now.
+    pub fn waited(&mut self, now: i64, transactional_id: &str, wait_ms: i64) {
+        if let Some(producer) = self.producers.get_mut(transactional_id) {
+            producer.owner_mut().waits.add(now, wait_ms);
+        }
+    }
+
+    /// A commit was refused because a crash may have lost its steps. This observer may have seen none of them.
+    pub fn lost_steps(&mut self, request: &TransactionalRequest<'_>) {
+        with_producer(&mut self.producers, request, |producer| _ = producer.continue_transaction(request));
+        self.ended(request.now, request.transactional_id, Ending::LostSteps, &|_, _| InputPosition::Behind);
     }
 
     /// Ends the open transaction of this id if its timeout has passed, for a caller that is not notified of timeouts.

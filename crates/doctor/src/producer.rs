@@ -5,6 +5,7 @@ use crate::event::{Ending, ProducerKey, TransactionalRequest};
 use crate::finding::Client;
 use crate::story::Transaction;
 use crate::symptom::{DelayCause, Evidence, Symptom};
+use crate::waits::StepWaits;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -47,6 +48,7 @@ pub(crate) struct Owner {
     pub(crate) transactions: u64,
     /// It has committed an offset after the last record, which a producer that omits the + 1 never does.
     pub(crate) has_caught_up: bool,
+    pub(crate) waits: StepWaits,
     is_fenced: bool,
     /// Its refusal after the fencing is counted.
     has_returned: bool,
@@ -183,7 +185,7 @@ impl Producer {
                 self.owner_mut().lost = Some(lost);
             }
             Ending::Fenced => self.owner_mut().lost = Some(lost),
-            Ending::Abort | Ending::UnexplainedAbort => {}
+            Ending::Abort | Ending::LostSteps | Ending::UnexplainedAbort => {}
         }
         was_open
     }
@@ -265,6 +267,7 @@ impl Owner {
             start: None,
             transactions: 0,
             has_caught_up: false,
+            waits: StepWaits::default(),
             is_fenced: false,
             has_returned: false,
             lost: None,

@@ -20,7 +20,7 @@ pub struct TransactionStory {
     pub ended_ms: Option<i64>,
     /// The producer epoch of its requests.
     pub epoch: i16,
-    /// `open`, `committed`, `aborted`, `timed-out`, `fenced` or `aborted-externally`.
+    /// `open`, `committed`, `aborted`, `timed-out`, `fenced`, `lost-in-crash` or `aborted-externally`.
     pub outcome: String,
     /// The outcome and its cause, as a sentence.
     pub reason: String,
@@ -181,6 +181,7 @@ impl Ending {
             Ending::Abort => "aborted",
             Ending::Timeout(_) => "timed-out",
             Ending::Fenced => "fenced",
+            Ending::LostSteps => "lost-in-crash",
             Ending::UnexplainedAbort => "aborted-externally",
         }
     }
@@ -197,6 +198,11 @@ impl Ending {
             }
             Ending::Fenced => {
                 "The broker aborted it because another producer took over this transactional id.".to_owned()
+            }
+            Ending::LostSteps => {
+                "The broker aborted it because a crash may have lost steps that were acknowledged early. The \
+                 application is not at fault."
+                    .to_owned()
             }
             Ending::UnexplainedAbort => {
                 "It was aborted by an administrator, or by a client that disconnected before receiving the \

@@ -27,6 +27,7 @@ pub(crate) enum Evidence {
     FencedProducers { count: usize, within_ms: i64 },
     NewIds { count: u32 },
     LateRequest { timeout_ms: i64, age_ms: i64, cause: DelayCause },
+    StepWaits { percent: i64, within_ms: i64 },
 }
 
 /// Why a transaction has timed out.
@@ -59,6 +60,7 @@ impl Symptom {
             Evidence::FencedProducers { .. } => Code::SharedTransactionalId,
             Evidence::NewIds { .. } => Code::TransactionalIdPerTransaction,
             Evidence::LateRequest { .. } => Code::TransactionTimeout,
+            Evidence::StepWaits { .. } => Code::SlowTransactionSteps,
         }
     }
 
@@ -67,6 +69,7 @@ impl Symptom {
             Evidence::PlainCommit { moment: CommitMoment::BetweenTransactions, .. }
             | Evidence::SkippedRecords { .. }
             | Evidence::AbortedRecords { .. }
+            | Evidence::StepWaits { .. }
             | Evidence::LateRequest { cause: DelayCause::Broker | DelayCause::Unclear, .. } => Severity::Note,
             Evidence::PlainCommit { .. }
             | Evidence::LastRecordCommits { .. }
@@ -110,7 +113,10 @@ impl Evidence {
             }
             Evidence::SkippedRecords { from, aborted_end, .. } => before(from, aborted_end),
             Evidence::AbortedRecords { first, marker } => before(Some(first), marker),
-            Evidence::FencedProducers { .. } | Evidence::NewIds { .. } | Evidence::LateRequest { .. } => None,
+            Evidence::FencedProducers { .. }
+            | Evidence::NewIds { .. }
+            | Evidence::LateRequest { .. }
+            | Evidence::StepWaits { .. } => None,
         }
     }
 
@@ -156,6 +162,10 @@ impl Evidence {
             Evidence::NewIds { count } => format!(
                 "The last {count} transactions that consumed {place} each had a new transactional id. After \
                  a crash, no new producer takes over the id to abort the open transaction."
+            ),
+            Evidence::StepWaits { percent, within_ms } => format!(
+                "For {percent} % of the last {} s, records or offsets of this producer were waiting for the log.",
+                within_ms / 1000
             ),
             Evidence::LateRequest { timeout_ms, age_ms, cause } => format!(
                 "The transaction exceeded its timeout of {timeout_ms} ms. The producer tried to continue it \

@@ -5,9 +5,11 @@
 mod administration;
 mod backlog;
 mod catching_up;
+mod commits;
 mod console;
 mod data_objects;
 mod deleted_users;
+mod early_acks;
 mod findings;
 mod flow;
 mod forwarding;

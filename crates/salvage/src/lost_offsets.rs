@@ -126,7 +126,8 @@ impl LostOffsets {
                 TransactionRecord::ProducerIdsReserved(_)
                 | TransactionRecord::TransactionUpdated(_)
                 | TransactionRecord::TransactionExtended(_)
-                | TransactionRecord::TransactionForgotten(_),
+                | TransactionRecord::TransactionForgotten(_)
+                | TransactionRecord::PermitChanged(_),
             )
             | LogRecord::Groups(_)
             | LogRecord::Acls(_)

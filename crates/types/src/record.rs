@@ -67,8 +67,8 @@ pub use streams_group::{
 };
 pub use time::TimeMarked;
 pub use transaction::{
-    ProducerIdsReserved, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
-    TransactionState, TransactionStatus, TransactionUpdated,
+    Permit, PermitChanged, ProducerIdsReserved, TransactionEnded, TransactionExtended, TransactionForgotten,
+    TransactionRecord, TransactionState, TransactionStatus, TransactionUpdated,
 };
 pub use user::{ScramChanged, ScramCredential, ScramMechanism, UserRecord};
 
@@ -170,6 +170,7 @@ records! {
         TransactionExtended(TransactionExtended),
         TransactionEnded(TransactionEnded),
         TransactionForgotten(TransactionForgotten),
+        PermitChanged(PermitChanged),
     }
     Groups(GroupRecord) {
         ClassicUpdated(ClassicGroupUpdated),

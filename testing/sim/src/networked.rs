@@ -16,7 +16,7 @@ use crate::client::LATEST;
 use crate::plan::{NODES, Plan, ms};
 use crate::random::Random;
 use crate::world::World;
-use crate::{Report, WAL_SEEDS, create_topics, reader, registrar, report, work};
+use crate::{Report, create_topics, reader, registrar, report, work};
 use events::Cluster;
 use node::{Ailments, Node};
 use ottla_broker::NodeHealth;
@@ -36,7 +36,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     let bucket = MemoryBucket::new(seed);
     bucket.set_date(clock::store_date());
     let time = Arc::new(clock::BucketTime::start());
-    let database = (seed >= WAL_SEEDS).then(|| MemoryDatabase::new(seed));
+    let database = Plan::of(seed).has_wal().then(|| MemoryDatabase::new(seed));
     let mut nodes = JoinSet::new();
     let start = |number| {
         let (sender, orders) = unbounded_channel();

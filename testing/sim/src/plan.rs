@@ -3,8 +3,8 @@
 use crate::pipe::Latency;
 use crate::random::Random;
 use crate::{
-    BUCKET_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, REGISTRY_SEEDS,
-    TAKEOVER_SEEDS, WAL_SEEDS,
+    BUCKET_SEEDS, EARLY_ACK_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS,
+    REGISTRY_SEEDS, TAKEOVER_SEEDS, WAL_SEEDS,
 };
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
@@ -236,7 +236,8 @@ impl Plan {
             _ if history_of(seed).is_some() => self.specialize(c),
             REGISTRY_SEEDS..WAL_SEEDS if seed % 2 == 1 => self.specialize(c),
             NETWORKED_SEEDS..LATE_BATCHES_SEEDS => self.networked_cluster(c),
-            LATE_BATCHES_SEEDS.. => self.aborts_without_flush(Purge::SeveralBatches, c),
+            LATE_BATCHES_SEEDS..EARLY_ACK_SEEDS => self.aborts_without_flush(Purge::SeveralBatches, c),
+            EARLY_ACK_SEEDS.. => self.early_acks(c),
         }
         self.crew.registrars = if (REGISTRY_SEEDS..WAL_SEEDS).contains(&seed) { 3 } else { 0 };
     }
@@ -310,6 +311,37 @@ impl Plan {
         self.lazy = false;
         self.snapshots.every = c.pick(&[256 << 10, 1 << 20]);
         self.snapshots.after = Millis(c.pick(&[5000, 60_000]));
+    }
+
+    /// Busy transformers on a log that is slower than their network, so that a crash loses acknowledged steps.
+    fn early_acks(&mut self, c: &mut Random) {
+        if self.seed % 2 == 1 {
+            self.networked_cluster(c);
+        } else {
+            self.disk = Latency { usual: c.pick(&[4, 50, 200]), slow: c.pick(&[0, 50]) };
+            self.faults.machine = c.pick(&[Some(800), Some(2000), Some(5000)]);
+            self.faults.network = c.pick(&[0, 20, 60]);
+            self.exhausted_epochs = c.per_mille(250);
+        }
+        self.librdkafka = None;
+        self.latency.usual = c.pick(&[0, 1, 5]);
+        self.crew = Crew {
+            senders: 2,
+            transactors: c.within(0..2),
+            transformers: 3,
+            members: c.pick(&[0, 0, 2]),
+            readers: 2,
+            ops: c.within(15..30),
+            ..NO_CLIENTS
+        };
+    }
+
+    pub(crate) fn has_early_acks(&self) -> bool {
+        self.seed >= EARLY_ACK_SEEDS
+    }
+
+    pub(crate) fn has_wal(&self) -> bool {
+        (WAL_SEEDS..LATE_BATCHES_SEEDS).contains(&self.seed) || (self.has_early_acks() && self.seed % 4 == 3)
     }
 
     /// Consumer groups, streams groups, or groups that migrate between the classic and the consumer protocol.
@@ -428,6 +460,9 @@ impl Plan {
             given.extend(
                 times.map(|(name, millis)| (format!("group.{group_type}.{name}.ms"), millis.to_string())),
             );
+        }
+        if self.has_early_acks() {
+            given.insert("ottla.transactions.early.ack.pattern".to_owned(), ".*".to_owned());
         }
         if let Some(window) = history_of(self.seed) {
             given.insert("ottla.history.ms".to_owned(), window.0.to_string());

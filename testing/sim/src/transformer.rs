@@ -167,7 +167,9 @@ impl Worker {
         let commit = self.producer.client.random.per_mille(800);
         self.lost_place = done.is_err() || !commit;
         let finished = finish(&mut self.producer, op, done, commit).await;
-        self.lost_place |= finished.is_err();
+        // A commit may also be refused and aborted.
+        self.lost_place |=
+            finished.is_err() || world.history().op(op).is_some_and(|op| op.outcome != Outcome::Ok);
         finished
     }
 

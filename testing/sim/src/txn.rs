@@ -1,6 +1,7 @@
 //! A transactional producer like those of real clients: it retries until it gets an answer, aborts after a failure, and
 //! starts again when it is fenced.
 
+mod early_acks;
 mod librdkafka;
 
 use crate::client::{Care, Client, NoAnswer};
@@ -10,6 +11,7 @@ use crate::place::{Place, TOPICS};
 use crate::plan::ms;
 use crate::records::{self, Fresh, Sender};
 use crate::world::{World, count, rest};
+use early_acks::EarlyAcks;
 use librdkafka::Purges;
 use ottla_checker::{OpId, Value};
 use ottla_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -24,6 +26,7 @@ use ottla_wire::messages::{
 };
 use ottla_wire::{ErrorCode, Records};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -66,6 +69,7 @@ pub(crate) struct Producer {
     pub(crate) rivals: bool,
     /// Only a producer that behaves as librdkafka has them.
     purges: Option<Purges>,
+    early: EarlyAcks,
 }
 
 impl Producer {
@@ -83,6 +87,7 @@ impl Producer {
             added: BTreeSet::new(),
             begun: None,
             rivals: false,
+            early: EarlyAcks::default(),
         }
     }
 
@@ -119,8 +124,7 @@ impl Producer {
     /// Sends batches of values, one for each place, in one request, and notes where they landed.
     pub(crate) async fn produce(&mut self, op: OpId, batches: &Batches) -> Result<(), Trouble> {
         let offsets = self.send(batches).await?;
-        let mut history = self.client.world.history();
-        offsets.into_iter().for_each(|(value, offset)| history.ack(op, value, offset));
+        self.note_offsets(op, offsets);
         Ok(())
     }
 
@@ -233,6 +237,7 @@ impl Producer {
         offsets: &[(Place, i64)],
     ) -> Result<(), Trouble> {
         self.begun.get_or_insert_with(Instant::now);
+        self.early.has_sent_offsets = true;
         if !self.second {
             self.add_group(&committer.group).await?;
         }
@@ -287,6 +292,8 @@ impl Producer {
         if self.begun.is_none() {
             return Ok(());
         }
+        self.name_library().await;
+        let crashes = self.client.world.figures.crashes.load(Relaxed);
         let request = EndTxnRequest {
             transactional_id: self.id.as_str().into(),
             producer_id: self.producer,
@@ -300,7 +307,10 @@ impl Producer {
         let settled = settled.map_err(|NoAnswer { doubt }| Trouble::Over { doubt })?;
         let answer = settled.answer;
         match ErrorCode(answer.error_code) {
+            ErrorCode::NONE if commit => self.early.commit(&self.client.world, crashes),
             ErrorCode::NONE => {}
+            ErrorCode::TRANSACTION_ABORTABLE if commit && self.second => return Err(self.lose_steps()),
+            ErrorCode::UNKNOWN_PRODUCER_ID if commit && !self.second => return Err(self.lose_steps()),
             // Nothing of it may have reached the broker: then there is nothing to abort.
             ErrorCode::INVALID_TXN_STATE if !commit && !self.second => {}
             code => return Err(self.trouble(code, settled.doubt, "EndTxn")),
@@ -331,6 +341,7 @@ impl Producer {
 
     fn forget(&mut self) {
         self.added.clear();
+        self.early.forget_transaction();
         self.begun = None;
     }
 

@@ -86,6 +86,10 @@ pub(crate) struct Figures {
     pub(crate) purges: AtomicU64,
     /// Batches with such numbers that were answered UNKNOWN_PRODUCER_ID.
     pub(crate) false_duplicates: AtomicU64,
+    /// Commits that were refused because steps may have been lost.
+    pub(crate) refused_commits: AtomicU64,
+    /// Lives of a single broker that may have ended without their last records.
+    pub(crate) crashes: AtomicU64,
     pub(crate) reads: AtomicU64,
     pub(crate) audits: AtomicU64,
     pub(crate) compacted: AtomicU64,

@@ -114,3 +114,9 @@ fn c_40_c_41_c_42_c_45_a_cluster_is_exact_through_failovers_of_its_wal_and_stops
         assert!(totals[name] > 0, "no {name}");
     }
 }
+
+#[test]
+fn t_302_pipelines_are_exact_although_crashes_lose_acknowledged_steps() {
+    let totals = totals(ottla_sim::EARLY_ACK_SEEDS, 4);
+    assert!(totals["commits"] > 0 && totals["commits refused after a crash"] > 0, "{totals:?}");
+}

@@ -13,6 +13,7 @@ use ottla_doctor::ProducerKey;
 use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+use tokio::time::Instant;
 
 /// Needs WRITE on the transactional id, READ on the group (S-330).
 pub(crate) fn authorize(
@@ -43,7 +44,9 @@ pub(crate) async fn answer(
         check: TransactionCheck::Add,
     };
     let group_id = String::from(&request.group_id);
+    let submitted = Instant::now();
     let result = ctx.host.submit(AddOffsetsToTxn { claim, group_id }).await?;
+    diagnosis::step_answered(ctx, &request.transactional_id, submitted);
     let Err(refusal) = result else { return Ok(AddOffsetsToTxnResponse::default()) };
     let code = code(refusal.error, version);
     ctx.refused(TransactionalId(&request.transactional_id), code, &refusal);

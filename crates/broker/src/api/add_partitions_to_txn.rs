@@ -26,6 +26,7 @@ use ottla_wire::messages::add_partitions_to_txn_response::{
 use ottla_wire::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::collections::BTreeSet;
+use tokio::time::Instant;
 
 /// Needs WRITE on the transactional id and on each topic; if one topic is denied, the others are not attempted (S-328,
 /// S-329). Versions 4 and 5 are for brokers and need CLUSTER_ACTION on the cluster.
@@ -173,7 +174,9 @@ async fn add(
         producer_epoch: ProducerEpoch(transaction.producer_epoch),
         check,
     };
+    let submitted = Instant::now();
     let results = ctx.host.submit(AddPartitionsToTxn { claim, partitions }).await?;
+    diagnosis::step_answered(ctx, &transaction.transactional_id, submitted);
     let judge = |(result, (topic, partition)): (Result<(), Rejection<TransactionError>>, &(Text, i32))| {
         let Err(refusal) = result else { return ErrorCode::NONE };
         let code = code(refusal.error, version);

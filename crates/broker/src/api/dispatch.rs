@@ -15,7 +15,7 @@ use super::common::illegal_sasl_state;
 use super::{APIS, Api, Order, Repeat, api_versions, sasl_authenticate};
 use crate::context::{Context, Role};
 use crate::limits::FrameBounds;
-use crate::net::{BeginError, ConnectionEvent, ConnectionInfo, Reply, ReplyFuture, RequestHandler};
+use crate::net::{BeginError, ConnectionEvent, ConnectionInfo, Overlap, Reply, ReplyFuture, RequestHandler};
 use crate::observe::trace::{Arrival, Recording};
 use crate::peers::forwarding::ForwardedClient;
 use crate::quota::{Admission, OpenCounts};
@@ -36,6 +36,8 @@ use std::time::{Duration, Instant};
 const MOST_MEMORY: usize = 4 << 20;
 /// A request is large if its frame, or the memory that it was given for its arrays, exceeds this many bytes.
 const LARGE_REQUEST: usize = 256 << 10;
+/// A larger OffsetCommit, with about a thousand partitions, does not overlap. It may then leave the network thread.
+const MAX_OVERLAPPING_COMMIT: usize = 16 << 10;
 /// Bytes of the length prefix of a frame.
 const PREFIX: u64 = 4;
 
@@ -61,6 +63,14 @@ impl ApiRow {
     /// the role.
     fn survives_takeover(&self) -> bool {
         self.repeat == Repeat::Repeats || self.key == ApiKey::FETCH
+    }
+
+    fn overlap(&self, frame_bytes: usize) -> Option<Overlap> {
+        match self.order {
+            Order::InOrder => None,
+            Order::Overlaps if self.key == ApiKey::PRODUCE => Some(Overlap::Records),
+            Order::Overlaps => (frame_bytes <= MAX_OVERLAPPING_COMMIT).then_some(Overlap::Commits),
+        }
     }
 
     /// The versions that are served: all stable ones of Apache Kafka 4.4.
@@ -99,8 +109,9 @@ pub(super) struct Call {
     session: Arc<Session>,
     version: i16,
     correlation_id: i32,
-    /// Whether the request is too large to be answered on a network thread.
-    is_large: bool,
+    /// Whether the request is too large to be answered on a network thread. One that overlaps stays there anyway,
+    /// because it must take its place in the order first.
+    needs_pool: bool,
 }
 
 impl Call {
@@ -191,12 +202,13 @@ impl RequestHandler for Dispatch {
         }
         let row = row(&frame);
         let repeated = row.is_some_and(|row| row.repeat == Repeat::Repeats).then(|| (frame.clone(), memory));
+        let overlaps = row.is_some_and(|row| row.overlap(frame.len()).is_some());
         let begun = listed.update(|session| self.decode(session, frame, memory, recording));
         if let Err(BeginError::Malformed(_)) = begun {
             self.context.metrics().malformed.add(1);
         }
         let begun = begun?;
-        if row.is_some_and(|row| row.order == Order::Overlaps) {
+        if overlaps {
             // The responses are smaller than the requests, which are charged.
             let work = self.context.work.clone();
             return Ok(Box::pin(async move { work.run(begun, AnswerCharge::default()).await.0 }));
@@ -259,8 +271,8 @@ impl RequestHandler for Dispatch {
         if is_token { None } else { self.context.trace.record(arrival, frame) }
     }
 
-    fn may_overlap(&self, head: &[u8]) -> bool {
-        row(head).is_some_and(|row| row.order == Order::Overlaps)
+    fn overlap(&self, head: &[u8]) -> Option<Overlap> {
+        row(head)?.overlap(head.len())
     }
 }
 
@@ -330,7 +342,7 @@ impl Dispatch {
             session: Arc::clone(session),
             version,
             correlation_id,
-            is_large: frame.len().max(memory) > LARGE_REQUEST,
+            needs_pool: frame.len().max(memory) > LARGE_REQUEST && row.overlap(frame.len()).is_none(),
         };
         let begun =
             call.begin(frame, body.with_memory_limit(memory)).map_err(|error| match error.problem() {

@@ -4,6 +4,7 @@ use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
 use super::common::diagnosis;
 use super::common::subject::TransactionalId;
 use crate::context::Context;
+use crate::peers::client_library::{is_streams_producer, recovers_from_lost_steps};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
 use ottla_core::transactions::EndError;
@@ -13,6 +14,12 @@ use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{EndTxnRequest, EndTxnResponse};
+use std::time::Duration;
+
+/// A fenced Streams thread leaves its group and joins as a new member. It skips the LeaveGroup request if its consumer
+/// has not found the coordinator since the crash, and then waits 45 s for its own old session to expire. This delay
+/// is well above the consumer's longest reconnect backoff, which is one second by default.
+const STREAMS_FENCING_DELAY: Duration = Duration::from_secs(2);
 
 /// Needs WRITE on the transactional id (S-331).
 pub(crate) fn authorize(
@@ -39,6 +46,8 @@ pub(crate) async fn answer(
         producer_epoch: ProducerEpoch(request.producer_epoch),
         commit: request.committed,
         bump: version >= 5,
+        wants_early_acks: ctx.host.settings().early_acks.selects(&request.transactional_id)
+            && (version >= 5 || recovers_from_lost_steps(session.software())),
     };
     let result = ctx.host.submit(end).await?;
     if result.is_ok() && !request.committed {
@@ -56,21 +65,37 @@ pub(crate) async fn answer(
         }
         Ok(_) => EndTxnResponse::default(),
         Err(refusal) => {
-            let code = code(refusal.error, version);
+            let code = code(refusal.error, version, session);
             ctx.refused(TransactionalId(&request.transactional_id), code, &refusal);
             let producer = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
-            diagnosis::refusal(ctx, session, &request.transactional_id, producer, code);
+            if refusal.error == EndError::StepsLost {
+                ctx.metrics().refused_commits.add(1);
+                let refused = diagnosis::request(ctx, session, &request.transactional_id, producer);
+                ctx.host.settings().observe(|observer| observer.lost_steps(&refused));
+                if is_streams_producer(&session.client_id) {
+                    tokio::time::sleep(STREAMS_FENCING_DELAY).await;
+                }
+            } else {
+                diagnosis::refusal(ctx, session, &request.transactional_id, producer, code);
+            }
             EndTxnResponse { error_code: code.0, ..Default::default() }
         }
     })
 }
 
-fn code(error: EndError, version: i16) -> ErrorCode {
+fn code(error: EndError, version: i16, session: &Session) -> ErrorCode {
     match error {
         EndError::NoId => ErrorCode::INVALID_REQUEST,
         EndError::UnknownProducer => ErrorCode::INVALID_PRODUCER_ID_MAPPING,
         EndError::Fenced if version <= 1 => ErrorCode::INVALID_PRODUCER_EPOCH,
         EndError::Fenced => ErrorCode::PRODUCER_FENCED,
         EndError::InvalidState => ErrorCode::INVALID_TXN_STATE,
+        // Kafka Streams shuts down after an abortable error in a commit, but replaces a producer that is fenced.
+        EndError::StepsLost if is_streams_producer(&session.client_id) => {
+            code(EndError::Fenced, version, session)
+        }
+        EndError::StepsLost if version >= 5 => ErrorCode::TRANSACTION_ABORTABLE,
+        // The abort keeps the epoch here. This code makes the client ask for a new one, and reset its sequences.
+        EndError::StepsLost => ErrorCode::UNKNOWN_PRODUCER_ID,
     }
 }

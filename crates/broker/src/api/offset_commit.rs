@@ -13,7 +13,6 @@ use super::common::subject::Member;
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
-use ottla_core::Attributed;
 use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{CommitOffsets, OffsetError};
 use ottla_doctor::Membership;
@@ -48,15 +47,13 @@ pub(crate) async fn answer(
     );
     let topics = topic_offsets(&request.topics, version >= 10);
     let commit = CommitOffsets { member, topics, knows_member_epochs: version >= 9 };
-    let (reset, commit) = if request.generation_id_or_member_epoch < 0 {
-        let (reset, commit) = OffsetReset::before(ctx, &request.group_id, commit).await?;
-        (Some(reset), commit)
+    // Commits overlap on a connection, so nothing may be awaited before the command is submitted.
+    let (results, reset) = if request.generation_id_or_member_epoch < 0 {
+        let (results, reset) = OffsetReset::submit(ctx, session, commit).await?;
+        (results, Some(reset))
     } else {
-        (None, commit)
+        (ctx.host.submit(commit).await?, None)
     };
-    let is_reset = reset.as_ref().is_some_and(|reset| !reset.is_progress(session, &request.group_id));
-    let author = is_reset.then(|| session.author());
-    let results = ctx.host.submit(Attributed { author, command: commit }).await?;
     let owner = Member(&request.group_id, &request.member_id);
     let topics = response_topics(ctx, &owner, &request.topics, results, |error| code(error, version));
     let response = OffsetCommitResponse { topics, ..Default::default() };

@@ -20,6 +20,7 @@ use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+use tokio::time::Instant;
 
 /// Needs WRITE on the transactional id, READ on the group and on each topic (S-333).
 pub(crate) fn authorize(
@@ -64,7 +65,9 @@ pub(crate) async fn answer(
         member,
         topics,
     };
+    let submitted = Instant::now();
     let results = ctx.host.submit(stage).await?;
+    diagnosis::step_answered(ctx, &request.transactional_id, submitted);
     let owner = TransactionalId(&request.transactional_id);
     let topics = response_topics(ctx, &owner, &request.topics, results, |error| code(error, version));
     let response = TxnOffsetCommitResponse { topics, ..Default::default() };

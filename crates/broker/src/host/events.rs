@@ -4,7 +4,7 @@ use crate::observe::log_limit::LogLimit;
 use ottla_core::catalog::BrokerConfigs;
 use ottla_core::{NoMemory, Shard};
 use ottla_types::record::{
-    CatalogRecord, GroupRecord, LogRecord, LogStartMoved, PartitionRecord, TransactionRecord,
+    CatalogRecord, GroupRecord, LogRecord, LogStartMoved, PartitionRecord, Permit, TransactionRecord,
 };
 use std::time::Instant;
 use tracing::{info, warn};
@@ -18,6 +18,7 @@ pub(super) struct EventLog {
     pub(super) is_timer: bool,
     aborts: LogLimit,
     timeouts: LogLimit,
+    revocations: LogLimit,
     rebalances: LogLimit,
     retention: LogLimit,
     unread_retention: LogLimit,
@@ -34,11 +35,19 @@ impl EventLog {
             LogRecord::Partitions(PartitionRecord::LogStartMoved(moved)) if self.is_timer => {
                 self.log_retention(shard, moved)
             }
+            LogRecord::Transactions(TransactionRecord::PermitChanged(changed))
+                if changed.permit == Permit::Revoked =>
+            {
+                let transactional_id = &changed.transactional_id;
+                limited(&self.revocations, |suppressed| {
+                    warn!(target: TARGET, transactional_id, suppressed, "a crash may have lost steps that were acknowledged early; the producer must repeat its transaction");
+                });
+            }
             LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) if !ended.marker.commit => {
                 let transactional_id = &ended.state.transactional_id;
                 let partitions = ended.partitions.len();
                 let timeout_ms = ended.state.timeout.0;
-                if self.is_timer {
+                if self.is_timer && shard.transactions().permit(transactional_id) != Permit::Revoked {
                     limited(&self.timeouts, |suppressed| {
                         warn!(target: TARGET, transactional_id, partitions, timeout_ms, suppressed, "transaction timed out and was aborted");
                     });

@@ -3,6 +3,7 @@
 //! The host hands every applied record to them before the change is answered.
 
 mod batch_rules;
+mod early_acks;
 mod warnings;
 
 pub(crate) use batch_rules::BatchRule;
@@ -14,6 +15,7 @@ use super::recent_changes::RecentChanges;
 use crate::observe::telemetry::Telemetry;
 use crate::quota::{ClientQuotas, ConnectionLimits};
 use batch_rules::BatchRules;
+use early_acks::EarlyAcks;
 use ottla_core::Shard;
 use ottla_core::catalog::{OFFSETS_TOPIC, TopicRef};
 use ottla_core::config::{ThreadPlan, is_of_absent_part};
@@ -44,6 +46,7 @@ pub(crate) struct LiveSettings {
     placed_nodes: Mutex<Arc<[Node]>>,
     pub(crate) former_leaders: FormerLeaders,
     pub(crate) doctor: Doctor,
+    pub(crate) early_acks: EarlyAcks,
     pub(crate) recent_changes: RecentChanges,
     level: AtomicI16,
     /// Notified when records of a share group are due for its dead-letter queue.
@@ -69,6 +72,7 @@ impl LiveSettings {
             placed_nodes: Mutex::new(shard.nodes().placed().cloned().collect()),
             former_leaders: FormerLeaders::default(),
             doctor: Doctor::default(),
+            early_acks: EarlyAcks::new(shard),
             recent_changes: RecentChanges::default(),
             level: shard.nodes().level().into(),
             quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
@@ -93,6 +97,9 @@ impl LiveSettings {
         }
         if let LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) = record {
             self.doctor.ended(self.now(), &self.access, shard, ended);
+        }
+        if let LogRecord::Transactions(record) = record {
+            self.early_acks.applied(record);
         }
         if let LogRecord::ChangeNoted(note) = record {
             self.recent_changes.add(note);
@@ -194,6 +201,7 @@ impl LiveSettings {
     fn read_broker(&self, shard: &Shard) {
         self.connections.configure(shard.catalog().settings());
         self.doctor.configure(shard);
+        self.early_acks.configure(shard);
         let in_force = shard.catalog().broker_configs().in_force();
         self.warnings.keys_without_effect(in_force.keys().map(String::as_str));
     }

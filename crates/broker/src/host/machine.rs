@@ -9,6 +9,7 @@ use super::history::HistoryTimer;
 use super::housekeeping::Housekeeping;
 use super::import::check_servable;
 use super::lease_waiters::LeaseWaiters;
+use super::linger::Linger;
 use super::live_settings::LiveSettings;
 use super::mailbox::{Inbox, Mailbox, Wakeup, mailbox};
 use super::outbox::{DelayedSend, Outbox};
@@ -26,6 +27,7 @@ use super::{Backend, Host, Leader, Message, ReadScope, ReadShard, TraceNotes, re
 use crate::Metrics;
 use crate::observe::trace::Stage;
 use ottla_core::config::Settings;
+use ottla_core::transactions::TransactionCommand;
 use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
 use ottla_store::stalls::StallTimer;
 use ottla_store::{AppendError, Callbacks, Log, OpenError, OpenLog, Options, RecoveryReport};
@@ -34,6 +36,9 @@ use ottla_types::{LogPosition, Millis};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::watch;
+
+/// Replies are early only while fewer bytes of the log are not durable. At 50 ms per write, this allows 300 MB/s.
+const MAX_EARLY_BYTES: u64 = 16 << 20;
 
 /// How a host runs.
 #[derive(Clone, Debug)]
@@ -122,6 +127,7 @@ pub(super) fn prepare(
         next_ticket: 0,
         held: VecDeque::new(),
         lease_waiters: LeaseWaiters::default(),
+        linger: Linger::default(),
         events: EventLog::default(),
         refused: false,
         failed: false,
@@ -174,6 +180,7 @@ pub(super) struct Machine {
     lease_waiters: LeaseWaiters,
     pub(super) durable: LogPosition,
     pub(super) outbox: Outbox,
+    pub(super) linger: Linger,
     events: EventLog,
     pub(super) history: HistoryTimer,
     pub(super) protections: ProtectionTimer,
@@ -224,12 +231,15 @@ impl Machine {
         self.shard.withdraw();
         self.log.limit_retries();
         self.rewriter.stop();
+        if !self.failed {
+            self.step(self.last_turn, Input::Transactions(TransactionCommand::WithdrawPermits));
+        }
         if let Err(failure) = self.log.flush() {
             self.fail(failure.to_string());
         }
         self.durable = self.log.durable();
         self.release();
-        self.outbox.take()();
+        self.outbox.take(true)();
     }
 
     /// Sets how far the wall clock is ahead of the time that turns are given.
@@ -247,8 +257,12 @@ impl Machine {
         match command {
             Message::Submit(submission, traced) => {
                 let id = self.ticket();
-                let (input, caller) = submission.begin(id);
+                let (input, caller) = submission.begin(id, &self.shard);
+                let concerns_nodes = matches!(input, Input::Nodes(_));
                 self.submit(now, input, id, Pending::Command(caller), traced);
+                if concerns_nodes {
+                    self.settings.early_acks.note_level(&self.shard);
+                }
             }
             Message::Produce(submission) => self.produce(now, submission),
             Message::Read(scope, look, traced) => self.read(now, scope, look, traced),
@@ -282,9 +296,15 @@ impl Machine {
         let (needed, stamp) = match scope {
             ReadScope::All => return self.hold(send),
             ReadScope::Catalog => (self.catalog_end, self.log.reply_position_for(self.catalog_end)),
-            ReadScope::Bounds => (self.catalog_end.max(self.log_start_end), self.log.reply_position()),
+            ReadScope::Bounds => {
+                let needed = self.catalog_end.max(self.log_start_end);
+                (needed, self.log.reply_position_for(needed))
+            }
             ReadScope::Nothing => (LogPosition(0), self.log.reply_position()),
         };
+        if stamp > self.durable {
+            self.linger.note_urgency();
+        }
         match self.log.next_check().filter(|_| needed <= self.durable) {
             _ if stamp <= self.durable => self.outbox.answers.push(send),
             Some(check) => self.lease_waiters.push(stamp, check, send),
@@ -328,19 +348,29 @@ impl Machine {
     fn carry_out(&mut self) {
         let mut effects = std::mem::take(&mut self.effects);
         let mut refused = false;
+        let mut needs_write = false;
         for effect in effects.drain() {
             match effect {
                 _ if self.failed => break,
-                Effect::Append(record) if !refused => refused = !self.append(&record),
+                Effect::Append(record) if !refused => {
+                    refused = !self.append(&record);
+                    needs_write = true;
+                }
                 Effect::Append(_) => {}
                 Effect::Reply(reply) if refused => self.refuse_caller(reply.ticket()),
-                Effect::Reply(reply) => self.reply(reply),
+                Effect::Reply(reply) => {
+                    needs_write &= !reply.is_early();
+                    self.reply(reply);
+                }
                 Effect::Advanced(partition) => {
                     self.outbox.readers.extend(self.shard.watchers().take(partition))
                 }
             }
         }
         self.effects = effects;
+        if needs_write {
+            self.linger.note_urgency();
+        }
         if refused && !self.failed {
             self.refused = true;
             for ticket in self.shard.refused() {
@@ -390,7 +420,18 @@ impl Machine {
         {
             unproven.note(results);
         }
+        if reply.is_early() && self.log_keeps_up() {
+            self.metrics.early_acks.add(1);
+            self.linger.note_early_reply(self.last_turn, self.log.end());
+            return self.outbox.answers.push(DelayedSend::Reply(pending, reply, traced));
+        }
         self.hold(DelayedSend::Reply(pending, reply, traced));
+    }
+
+    /// Otherwise early replies wait like all others, which slows their producers down (T-305).
+    fn log_keeps_up(&self) -> bool {
+        self.log.end().0.saturating_sub(self.durable.0) <= MAX_EARLY_BYTES
+            && self.rewriter.reader.holds_lease()
     }
 
     /// Sends now if the log is durable to its end, else when it is durable to where it ends now.
@@ -399,6 +440,7 @@ impl Machine {
         if stamp <= self.durable {
             self.outbox.answers.push(held);
         } else {
+            self.linger.note_urgency();
             self.held.push_back((stamp, held));
         }
     }

@@ -24,7 +24,7 @@ impl DelayedSend {
 }
 
 pub(super) struct Outbox {
-    /// Only answers for which the log is durable.
+    /// Only answers for which the log is durable, and early ones.
     pub(super) answers: Vec<DelayedSend>,
     /// The readers of partitions that have advanced.
     pub(super) readers: Vec<WaitList>,
@@ -36,14 +36,16 @@ impl Outbox {
         Outbox { answers: Vec::new(), readers: Vec::new(), assembler }
     }
 
-    /// Empties the outbox. The result wakes the readers, sends the answers, and lets the log write.
-    pub(super) fn take(&mut self) -> impl FnOnce() + use<> {
+    /// Empties the outbox. The result wakes the readers, sends the answers, and lets the log write if `writes`.
+    pub(super) fn take(&mut self, writes: bool) -> impl FnOnce() + use<> {
         let empty = Outbox::new(self.assembler.clone());
         let Outbox { answers, readers, assembler } = std::mem::replace(self, empty);
         move || {
             readers.into_iter().for_each(WaitList::notify);
             answers.into_iter().for_each(DelayedSend::send);
-            assembler.assemble_and_kick();
+            if writes {
+                assembler.assemble_and_kick();
+            }
         }
     }
 }

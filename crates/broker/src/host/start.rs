@@ -134,7 +134,7 @@ impl lock::Machine for ClockedMachine {
     }
 
     fn follow_up(&mut self) -> FollowUp {
-        Box::new(self.machine.outbox.take())
+        Box::new(self.machine.follow_up())
     }
 
     fn sleep(&mut self) -> (Duration, i64) {

@@ -4,7 +4,7 @@ use super::unproven_duplicates::UnprovenDuplicates;
 use super::{HostError, NoRoom, ProduceOutcome, TraceNotes, reach};
 use crate::observe::trace::Stage;
 use ottla_core::partitions::{Produce, ProduceReply};
-use ottla_core::{Command, Input, Reply, Ticket, TicketId};
+use ottla_core::{Command, Input, Reply, Shard, Ticket, TicketId};
 use ottla_types::Millis;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 /// A command of any type with the caller that awaits its reply.
 pub(super) trait Submission: Send {
     /// The input for the state machine, and the caller apart from it.
-    fn begin(self: Box<Self>, id: TicketId) -> (Input, Box<dyn Caller>);
+    fn begin(self: Box<Self>, id: TicketId, shard: &Shard) -> (Input, Box<dyn Caller>);
 }
 
 /// A caller that awaits the reply to its command.
@@ -31,10 +31,19 @@ pub(super) struct Submitted<C: Command> {
 }
 
 impl<C: Command> Submission for Submitted<C> {
-    fn begin(self: Box<Self>, id: TicketId) -> (Input, Box<dyn Caller>) {
+    fn begin(self: Box<Self>, id: TicketId, _: &Shard) -> (Input, Box<dyn Caller>) {
         let ticket = Ticket::new(id);
         let Submitted { command, caller } = *self;
         (command.into_input(ticket), Box::new(CommandCaller { ticket, caller }))
+    }
+}
+
+/// Makes a command from the state, when its turn has come.
+pub(super) struct LateSubmission<F>(pub(super) F);
+
+impl<C: Command, F: FnOnce(&Shard) -> Submitted<C> + Send> Submission for LateSubmission<F> {
+    fn begin(self: Box<Self>, id: TicketId, shard: &Shard) -> (Input, Box<dyn Caller>) {
+        Box::new(self.0(shard)).begin(id, shard)
     }
 }
 
@@ -79,7 +88,7 @@ pub(super) enum Pending {
 }
 
 impl Pending {
-    /// Sends the reply, which has become durable.
+    /// Sends the reply, which is durable or early.
     pub(super) fn send(self, reply: Reply, traced: &TraceNotes) {
         reach(traced, Stage::Durable);
         match self {

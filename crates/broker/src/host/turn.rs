@@ -21,8 +21,13 @@ impl Machine {
     /// A turn that no clock limits, so that a simulation is repeatable. False when it is time to end.
     pub(super) fn run_at(&mut self, now: Millis) -> bool {
         let continues = self.run_while(now, || true);
-        self.outbox.take()();
+        self.follow_up()();
         continues
+    }
+
+    /// What remains of a turn for the time after its lock is released.
+    pub(super) fn follow_up(&mut self) -> impl FnOnce() + use<> {
+        self.outbox.take(self.linger.end_turn(self.last_turn))
     }
 
     /// Handles the commands that are there, and does what is due. The caller then empties the outbox. False when it is
@@ -113,6 +118,7 @@ impl Machine {
         let deadlines = [
             self.shard.deadline(),
             Some(self.rewriter.planner.deadline()),
+            self.linger.deadline(),
             self.erasure.deadline(),
             self.history.deadline(),
             self.protections.deadline(),

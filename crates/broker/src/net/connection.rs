@@ -1,8 +1,8 @@
 //! One connection: requests begin in their order, and responses leave in that order.
 //!
-//! Like Apache Kafka, a connection answers one request after the other. Only requests that may overlap (Produce) begin
-//! while earlier requests of the same kind wait for the disk. The connection reads ahead meanwhile, so it notices when
-//! the client closes the connection and can drop the client's requests.
+//! Like Apache Kafka, a connection answers one request after the other. Only requests that may overlap (Produce and
+//! OffsetCommit) begin while earlier requests of the same kind wait for the disk. The connection reads ahead meanwhile,
+//! so it notices when the client closes the connection and can drop the client's requests.
 //!
 //! ```text
 //!   RequestReader ──▶ queue ──begin──▶ pending ──in order──▶ ResponseWriter
@@ -15,7 +15,9 @@ use super::request_reader::{InboundRequest, NextRequest, ReadError, RequestReade
 use super::reset::Reset;
 use super::response_writer::{ResponseWriter, WriteError};
 use super::takeover::Takeover;
-use super::{BeginError, ConnectionInfo, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler};
+use super::{
+    BeginError, ConnectionInfo, Overlap, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler,
+};
 use crate::Limits;
 use crate::host::HostError;
 use crate::observe::trace::{Arrival, Recording};
@@ -42,6 +44,8 @@ const FREE_MEMORY: usize = 1 << 10;
 const UNMUTE_INTERVAL: Duration = Duration::from_millis(250);
 /// The connection reads ahead while the requests in its queue are smaller than this together, in bytes.
 const READ_AHEAD: usize = 64 << 10;
+/// This many commits count as one request against [`Limits::max_pipelined`].
+const COMMITS_PER_PLACE: usize = 8;
 const OUT_OF_TIME: &str = "timed out with requests still pending";
 
 /// Why a connection ended.
@@ -132,8 +136,8 @@ pub(crate) struct Connection<H: RequestHandler, R, W> {
     read_state: ReadState<R>,
     queue: VecDeque<InboundRequest>,
     pending: VecDeque<PendingRequest>,
-    /// Whether the request that began last may overlap with the next one.
-    overlapping: bool,
+    /// The kind of the request that began last, if it may overlap with the next one.
+    overlap: Option<Overlap>,
     writer: ResponseWriter<W>,
     /// The deadline of the pending requests, once the client has left or the broker stops.
     deadline: Option<Instant>,
@@ -180,7 +184,7 @@ where
             read_state: ReadState::Idle(reader),
             queue: VecDeque::new(),
             pending: VecDeque::new(),
-            overlapping: false,
+            overlap: None,
             writer,
             deadline: None,
             muted_until: None,
@@ -218,8 +222,8 @@ where
     /// client has left, and must stay charged to the budget until it is there.
     async fn close(self) {
         self.handler.close(&self.session);
-        let Connection { pending, overlapping, stopping, .. } = self;
-        for pending in pending.into_iter().filter(|_| overlapping && !stopping) {
+        let Connection { pending, overlap, stopping, .. } = self;
+        for pending in pending.into_iter().filter(|_| overlap.is_some() && !stopping) {
             if let Progress::Running(reply) = pending.progress {
                 drop(timeout(LEAVE_GRACE, reply).await);
             }
@@ -263,7 +267,7 @@ where
     async fn begin_requests(&mut self) -> Result<(), CloseReason> {
         while !self.stopping && self.queue.front().is_some_and(|next| self.may_begin(&next.bytes)) {
             let Some(InboundRequest { bytes, mut charge, received }) = self.queue.pop_front() else { break };
-            self.overlapping = self.handler.may_overlap(&bytes);
+            self.overlap = self.handler.overlap(&bytes);
             let repeatable = self.handler.may_repeat(&self.session, &bytes).then(|| bytes.clone());
             let recording = received.and_then(|at| self.record(at, &bytes));
             let mut memory = FREE_MEMORY;
@@ -324,9 +328,13 @@ where
             return false;
         }
         self.pending.is_empty()
-            || (self.overlapping
-                && self.pending.len() < self.limits.max_pipelined
-                && self.handler.may_overlap(head))
+            || (self.overlap.is_some()
+                && self.pending.len() < self.max_pending()
+                && self.handler.overlap(head) == self.overlap)
+    }
+
+    fn max_pending(&self) -> usize {
+        self.limits.max_pipelined * if self.overlap == Some(Overlap::Commits) { COMMITS_PER_PLACE } else { 1 }
     }
 
     /// Starts to read the next request, unless enough requests wait.
@@ -350,7 +358,7 @@ where
         let queued: usize = self.queue.iter().map(|request| request.bytes.len()).sum();
         !self.stopping
             && queued < READ_AHEAD
-            && self.queue.len() + self.pending.len() < self.limits.max_pipelined.max(2)
+            && self.queue.len() + self.pending.len() < self.max_pending().max(2)
     }
 
     fn received(

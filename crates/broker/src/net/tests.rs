@@ -108,8 +108,8 @@ impl RequestHandler for Script {
         }
     }
 
-    fn may_overlap(&self, head: &[u8]) -> bool {
-        matches!(head[0], HOLD | COSTLY)
+    fn overlap(&self, head: &[u8]) -> Option<super::Overlap> {
+        matches!(head[0], HOLD | COSTLY).then_some(super::Overlap::Records)
     }
 }
 

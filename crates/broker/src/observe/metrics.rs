@@ -80,6 +80,10 @@ pub struct Metrics {
     pub committed: Counter,
     /// Transactions that aborted, whether by their producer, by fencing, by timeout or by an administrator.
     pub aborted: Counter,
+    /// Steps of transactions that were acknowledged without waiting for the log.
+    pub early_acks: Counter,
+    /// Commits that were refused because a crash may have lost such steps.
+    pub refused_commits: Counter,
     /// Bytes of the log from the first batch that is in no run to the end.
     pub tail_bytes: Level,
     /// Batches and markers that are in no run.
@@ -228,6 +232,8 @@ impl Metrics {
             turned_away: Counter::default(),
             committed: Counter::default(),
             aborted: Counter::default(),
+            early_acks: Counter::default(),
+            refused_commits: Counter::default(),
             tail_bytes: Level::default(),
             adopted_bytes: Level::default(),
             uploaded: Counter::default(),

@@ -50,6 +50,21 @@ pub(crate) fn needs_fetch_error(software: Option<&[String; 2]>, fetch_version: i
     software.is_none() && fetch_version == KAFKAJS_FETCH_VERSION
 }
 
+/// Whether the library aborts, takes a new epoch and continues if a commit at transaction version 1 fails with
+/// UNKNOWN_PRODUCER_ID.
+pub(crate) fn recovers_from_lost_steps(software: Option<&[String; 2]>) -> bool {
+    let Some([name, version]) = software else { return false };
+    match librdkafka_version(name, version) {
+        Some(version) => major_and_minor(version) >= Some((2, 0)),
+        None => name == "apache-kafka-java" && major_and_minor(version) >= Some((3, 0)),
+    }
+}
+
+/// Kafka Streams names the producer of each thread, also if the application sets a client id.
+pub(crate) fn is_streams_producer(client_id: &str) -> bool {
+    client_id.contains("-StreamThread-") && client_id.ends_with("-producer")
+}
+
 /// A binding appends librdkafka's version to its own, or is released under the same number.
 fn librdkafka_version<'a>(name: &str, version: &'a str) -> Option<&'a str> {
     let has_same_number = name.contains("rdkafka") || name.starts_with("confluent-kafka");

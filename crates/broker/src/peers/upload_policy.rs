@@ -36,6 +36,8 @@ pub(crate) struct RequestShape {
     pub(crate) bytes: usize,
     pub(crate) largest_batch_bytes: usize,
     pub(crate) is_transactional: bool,
+    /// The leader would acknowledge it at once, whereas an object has to be uploaded first.
+    pub(crate) has_permit: bool,
     /// The leader should see it without delay, to [note its partitions](super::handover).
     pub(crate) is_first_write: bool,
 }
@@ -82,7 +84,8 @@ impl UploadPolicy {
     pub(super) fn wants(&mut self, now: Instant, request: RequestShape, window: &mut ProduceWindow) -> bool {
         let is_large = request.bytes > self.inline_max_bytes;
         // The commit of a small transaction waits for its records.
-        let client_waits = window.urgency != Urgency::None || (request.is_transactional && !is_large);
+        let client_waits =
+            window.urgency != Urgency::None || request.has_permit || (request.is_transactional && !is_large);
         let announces_writer = request.is_first_write
             && !self.are_limits_given
             && self.inline_in_flight_bytes < MAX_INLINE_IN_FLIGHT_BYTES;

@@ -108,6 +108,7 @@ impl History {
             producer_epoch,
             commit,
             bump: self.second_version,
+            wants_early_acks: false,
         };
         if let Some(Ok(owner)) = life.submit(ledger, ask) {
             self.became(id, owner);

@@ -211,6 +211,7 @@ impl World {
             producer_epoch: owner.1,
             commit,
             bump: true,
+            wants_early_acks: false,
         })
         .unwrap()
     }

@@ -166,6 +166,7 @@ impl World {
             producer_epoch: owner.1,
             commit: true,
             bump: true,
+            wants_early_acks: false,
         };
         self.host.submit(end).await.unwrap().unwrap();
     }

@@ -41,6 +41,12 @@ pub(crate) struct Cost {
     /// Assume that producers use transactions, or send as fast as their in-flight request limit allows.
     #[arg(long, conflicts_with = "http")]
     waiting_producers: bool,
+    /// Assume that all records come from exactly-once pipelines with this many commits per second in total.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "http")]
+    transactions: Option<u32>,
+    /// Assume that those pipelines match ottla.transactions.early.ack.pattern.
+    #[arg(long, requires = "transactions")]
+    early_acks: bool,
     /// Assume that the cluster has a WAL. Requests to the WAL's store are not included.
     #[arg(long, conflicts_with = "http")]
     with_wal: bool,
@@ -95,7 +101,9 @@ impl Cost {
                     nodes,
                     zones,
                     put_seconds,
-                    producers_wait: self.waiting_producers,
+                    producers_wait: self.waiting_producers || self.transactions.is_some(),
+                    transactions_per_second: self.transactions.map(f64::from),
+                    has_early_acks: self.early_acks,
                     has_wal: self.with_wal,
                     partitions: self.partitions.into(),
                     backlog_bytes_per_second: self.backlog_rate.unwrap_or(0.0),

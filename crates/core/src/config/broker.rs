@@ -313,8 +313,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "ottla.cluster.level.max",
-        Kind::Int(1, 6),
-        "6",
+        Kind::Int(1, 7),
+        "7",
         "the highest cluster level that this node can join, and the level of any cluster that it creates",
     ),
     fixed(
@@ -439,6 +439,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         Kind::Long(0, i64::MAX),
         "8388608",
         "the memory limit for recorded requests and responses while tracing is on",
+    ),
+    dynamic(
+        "ottla.transactions.early.ack.pattern",
+        Kind::Text,
+        "",
+        "a regular expression for the transactional ids whose steps are acknowledged before they are durable, so \
+         that only the commit waits. A crash of the leader aborts their current transactions",
     ),
     dynamic(
         "producer.id.expiration.ms",

@@ -13,6 +13,7 @@ pub const FINDING_CODES: &[&str] = &[
     "shared-transactional-id",
     "transactional-id-per-transaction",
     "transaction-timeout",
+    "slow-transaction-steps",
 ];
 
 impl Settings {
@@ -54,6 +55,7 @@ impl Settings {
         }
         self.check_connections()?;
         self.check_silences()?;
+        self.early_ack_pattern()?;
         self.groups.check()?;
         TopicSettings::resolve(self, &BTreeMap::new()).check()
     }

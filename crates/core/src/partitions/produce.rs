@@ -50,6 +50,22 @@ impl Partitions {
         entries.into_iter().map(append).collect()
     }
 
+    /// The reply to batches of a transaction that can no longer commit (T-303). It names plausible offsets, because
+    /// Kafka Streams logs a warning for each record without one.
+    pub(crate) fn discard(&self, command: &Produce, catalog: &Catalog) -> ProduceReply {
+        let result = |batch| {
+            let partition =
+                self.stored(place(batch, false, catalog)?).ok_or(ProduceError::UnknownPartition)?;
+            Ok(AppendResult {
+                base_offset: partition.next_offset(),
+                log_append_time: Millis::NONE,
+                log_start: partition.log_start(),
+                presumed_duplicate: None,
+            })
+        };
+        command.batches.iter().map(result).collect()
+    }
+
     /// Loads what the appends will need into the processor's cache. With thousands of partitions, each append is a
     /// chain of cache misses; in this short loop the chains of all batches overlap.
     fn prefetch(&self, entries: &[Entry]) {

@@ -212,7 +212,8 @@ fn weight(row: &LogRecord) -> usize {
             TransactionRecord::ProducerIdsReserved(_)
             | TransactionRecord::TransactionExtended(_)
             | TransactionRecord::TransactionEnded(_)
-            | TransactionRecord::TransactionForgotten(_) => 0,
+            | TransactionRecord::TransactionForgotten(_)
+            | TransactionRecord::PermitChanged(_) => 0,
         },
         LogRecord::Groups(row) => match row {
             GroupRecord::ClassicUpdated(row) => row.members.len(),

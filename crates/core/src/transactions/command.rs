@@ -19,6 +19,8 @@ pub enum TransactionCommand {
     EndTxn(EndTxn, Ticket<EndTxnReply>),
     /// See [`AbortTransaction`].
     AbortTransaction(AbortTransaction, Ticket<AbortTransactionReply>),
+    /// The leader is about to stop: its successor need not abort anything (T-304). There is no reply.
+    WithdrawPermits,
 }
 
 /// Asks for a producer id, or for the next epoch of a transactional id.
@@ -71,6 +73,8 @@ pub struct EndTxn {
     pub commit: bool,
     /// True for transaction version 2: the epoch goes up with the end (T-104).
     pub bump: bool,
+    /// The configuration selects the id for early acknowledgements, and its client can recover from their loss (T-300).
+    pub wants_early_acks: bool,
 }
 
 /// Producer id and epoch of the client's next transaction (T-104, T-105).
@@ -169,6 +173,8 @@ pub enum EndError {
     Fenced,
     /// The transaction cannot end this way (T-101, T-102).
     InvalidState,
+    /// The transaction cannot commit, because a crash may have lost steps that were acknowledged early (T-302).
+    StepsLost,
 }
 
 words! { TransactionError:
@@ -192,4 +198,5 @@ words! { EndError:
     EndError::UnknownProducer => "the transactional id does not belong to this producer",
     EndError::Fenced => "fenced",
     EndError::InvalidState => "invalid in this state",
+    EndError::StepsLost => "the leader crashed while it was acknowledging this producer's steps early: abort and retry",
 }

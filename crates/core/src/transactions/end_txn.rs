@@ -22,10 +22,25 @@ impl Transactions {
         }
         let known = self.table.get(&command.transactional_id);
         let known = known.ok_or_else(|| refused(EndError::UnknownProducer, Facts::UnknownId))?;
+        self.permits.end_inherited(known, out);
+        if self.permits.may_have_lost_steps(known)
+            && known.is_current(command.producer_id, command.producer_epoch)
+        {
+            if command.commit {
+                return Err(Rejection::by("T-302", EndError::StepsLost, Facts::None));
+            }
+            // The log may have nothing of the transaction that the producer aborts.
+            if !command.bump && !known.is_ongoing() {
+                return Ok((known.state.producer_id, known.state.epoch));
+            }
+        }
         let decision = known.judge_end(command, self.ids.end_context(now, self.coordinator_epoch, out))?;
         let Some(decision) = decision else {
             return Ok((known.state.producer_id, known.state.epoch));
         };
+        if command.commit {
+            self.permits.before_commit(now, command, !known.offset_partitions.is_empty(), out);
+        }
         let owner = decision.next_owner();
         out.append(decision.into_record(markers));
         Ok(owner)

@@ -41,7 +41,11 @@ impl Transactions {
             let facts = Facts::Bounds { given: timeout.0, least: 1, most: self.max_timeout.0 };
             return Err(Rejection::by("T-25", InitError::BadTimeout, facts));
         }
-        let state = match self.table.get(transactional_id) {
+        let known = self.table.get(transactional_id);
+        if let Some(known) = known {
+            self.permits.end_inherited(known, out);
+        }
+        let state = match known {
             None => {
                 out.room.take(Growth::New, id_bytes(transactional_id)).map_err(|_| InitError::NoMemory)?;
                 Transaction::created(transactional_id.to_owned(), self.ids.take(out), timeout, now)
@@ -60,6 +64,8 @@ impl Transactions {
                 }
             },
         };
+        // The id may pass to a program that cannot repeat a transaction.
+        self.permits.disqualify(transactional_id, out);
         let owner = (state.producer_id, state.epoch);
         out.append(TransactionUpdated { state, partitions: Vec::new(), offset_partitions: Vec::new() });
         Ok(owner)

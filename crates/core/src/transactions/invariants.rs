@@ -1,7 +1,7 @@
 //! The invariants of transactional ids, and the transitions that a step may decide.
 
 use super::{Transaction, Transactions, due, transaction_bytes};
-use ottla_types::record::{TransactionEnded, TransactionRecord, TransactionState, TransactionStatus};
+use ottla_types::record::{Permit, TransactionEnded, TransactionRecord, TransactionState, TransactionStatus};
 use ottla_types::{Offset, ProducerEpoch, TopicPartition, debug_check, debug_check_eq};
 use std::collections::BTreeSet;
 
@@ -15,6 +15,7 @@ impl Transactions {
             }
         }
         debug_check_eq!(self.bytes, self.table.values().map(transaction_bytes).sum::<usize>());
+        self.permits.check_state(&self.table);
         let mut producer_ids = BTreeSet::new();
         for (id, transaction) in &self.table {
             let is_unique = producer_ids.insert(transaction.state.producer_id);
@@ -51,7 +52,19 @@ impl Transactions {
                 debug_check!(known.is_some(), "the transaction of an unknown id ends");
                 if let Some(known) = known {
                     check_end(known, ended, next_offset);
+                    let is_torn = ended.marker.commit && self.permits.may_have_lost_steps(known);
+                    debug_check!(!is_torn, "a transaction commits although it may have lost steps (T-302)");
                 }
+            }
+            TransactionRecord::PermitChanged(changed) => {
+                let known = self.table.get(&changed.transactional_id);
+                debug_check!(known.is_some(), "an unknown id gets a permit");
+                let is_lost = known.is_some_and(|known| self.permits.may_have_lost_steps(known));
+                debug_check_eq!(
+                    changed.permit == Permit::Revoked,
+                    is_lost,
+                    "only a new epoch ends a loss (T-302)"
+                );
             }
             TransactionRecord::TransactionForgotten(forgotten) => {
                 debug_check!(!is_open(&forgotten.transactional_id), "an open transaction expires (T-143)");

@@ -148,7 +148,7 @@ impl Transaction {
         Ok(Init::Become(next))
     }
 
-    fn is_current(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
+    pub(super) fn is_current(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
         producer_id == self.state.producer_id && epoch == self.state.epoch
     }
 
@@ -355,6 +355,11 @@ impl Transaction {
     /// T-140).
     pub(super) fn abort(&self, context: EndContext<impl FnOnce() -> ProducerId>) -> EndDecision {
         self.end_with_bump(false, context)
+    }
+
+    /// Aborts the transaction without fencing its producer, which clients would treat as fatal (T-302).
+    pub(super) fn abort_in_same_epoch(&self, now: Millis, coordinator_epoch: i32) -> EndDecision {
+        self.decision(self.completed(false, now), false, self.state.epoch, coordinator_epoch)
     }
 
     fn completed(&self, commit: bool, now: Millis) -> TransactionState {

@@ -108,7 +108,15 @@ impl World {
     pub(crate) fn end(&mut self, id: &str, owner: Owner, commit: bool) -> Owner {
         let (producer_id, producer_epoch) = owner;
         let transactional_id = id.to_owned();
-        self.ask(EndTxn { transactional_id, producer_id, producer_epoch, commit, bump: true }).unwrap()
+        self.ask(EndTxn {
+            transactional_id,
+            producer_id,
+            producer_epoch,
+            commit,
+            bump: true,
+            wants_early_acks: false,
+        })
+        .unwrap()
     }
 
     /// What OffsetFetch shows without asking for stable offsets.

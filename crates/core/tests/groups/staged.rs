@@ -263,7 +263,8 @@ fn t_192_an_end_leaves_the_staged_offsets_of_others() {
                 producer_id: two.0,
                 producer_epoch: two.1,
                 commit: false,
-                bump: true
+                bump: true,
+                wants_early_acks: false
             })
             .is_ok()
     );

@@ -129,6 +129,7 @@ impl Node {
             producer_epoch,
             commit: true,
             bump: true,
+            wants_early_acks: false,
         })
     }
 

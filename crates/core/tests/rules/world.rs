@@ -30,6 +30,8 @@ pub(crate) struct World {
     pub(crate) now: Millis,
     end: u64,
     pub(crate) advanced: Vec<TopicPartition>,
+    /// Whether the last reply was early.
+    pub(crate) was_early: bool,
     /// How many more records the log takes; none if it takes all.
     room: Option<usize>,
 }
@@ -89,6 +91,7 @@ impl World {
             now: Millis(1_000_000),
             end: 4096,
             advanced: Vec::new(),
+            was_early: false,
             room: None,
         }
     }
@@ -126,7 +129,10 @@ impl World {
                     }
                     self.append(record);
                 }
-                Effect::Reply(reply) => answers.push(tickets.open(reply).1),
+                Effect::Reply(reply) => {
+                    self.was_early = reply.is_early();
+                    answers.push(tickets.open(reply).1);
+                }
                 Effect::Advanced(partition) => self.advanced.push(partition),
             }
         }
@@ -372,6 +378,7 @@ pub(crate) fn ending(id: &str, owner: Owner, commit: bool, bump: bool) -> Input 
         producer_epoch: owner.1,
         commit,
         bump,
+        wants_early_acks: false,
     })
 }
 

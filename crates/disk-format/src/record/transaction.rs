@@ -1,10 +1,10 @@
-//! Transactional ids: updates, added partitions, the end, and expiry.
+//! Transactional ids: updates, added partitions, the end, expiry, and permits.
 
 use super::field::{DecodeError, Field, Reader, fields};
 use crate::span::FieldValue;
 use ottla_types::record::{
-    TransactionEnded, TransactionExtended, TransactionForgotten, TransactionState, TransactionStatus,
-    TransactionUpdated,
+    Permit, PermitChanged, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionState,
+    TransactionStatus, TransactionUpdated,
 };
 
 impl Field for TransactionStatus {
@@ -33,6 +33,32 @@ impl Field for TransactionStatus {
     }
 }
 
+impl Field for Permit {
+    const WORD: &'static str = "permit";
+
+    fn put(&self, out: &mut Vec<u8>) {
+        let number: u8 = match self {
+            Permit::None => 0,
+            Permit::AfterFirstStep => 1,
+            Permit::AllSteps => 2,
+            Permit::Revoked => 3,
+        };
+        number.put(out);
+    }
+
+    fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (number, permit, name) = input.choice("permit", |value| match value {
+            0 => Some((0, Permit::None, "none")),
+            1 => Some((1, Permit::AfterFirstStep, "after the first step")),
+            2 => Some((2, Permit::AllSteps, "all steps")),
+            3 => Some((3, Permit::Revoked, "revoked")),
+            _ => None,
+        })?;
+        input.set_value(|| FieldValue::Named(number, name));
+        Ok(permit)
+    }
+}
+
 fields! {
     TransactionState {
         transactional_id, producer_id, previous_producer_id, epoch, last_epoch, timeout, status,
@@ -42,6 +68,7 @@ fields! {
     TransactionExtended { transactional_id, partitions, offset_partitions, at }
     TransactionEnded { state, marker, partitions }
     TransactionForgotten { transactional_id }
+    PermitChanged { transactional_id, permit }
 }
 
 #[cfg(test)]
@@ -78,7 +105,13 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
+        let permits = vec![Permit::None, Permit::AfterFirstStep, Permit::AllSteps, Permit::Revoked];
         prop_oneof![
+            (".{0,12}", prop::sample::select(permits)).prop_map(|(transactional_id, permit)| PermitChanged {
+                transactional_id,
+                permit
+            }
+            .into()),
             (any_state(), few(any_partition()), few(any::<i32>())).prop_map(
                 |(state, partitions, offset_partitions)| {
                     LogRecord::Transactions(TransactionRecord::TransactionUpdated(TransactionUpdated {

@@ -46,7 +46,7 @@ pub(crate) fn produce_in_sequence(producer_id: i64, sequence: i32) -> ProduceReq
     produce_with(BatchBuilder::new(Compression::None).producer(producer_id, 0, sequence), 1)
 }
 
-fn produce_with(mut builder: BatchBuilder, bytes: usize) -> ProduceRequest {
+pub(crate) fn produce_with(mut builder: BatchBuilder, bytes: usize) -> ProduceRequest {
     builder.push(&NewRecord {
         key: Some(b"key"),
         value: Some(&vec![1; bytes]),

@@ -210,6 +210,11 @@ impl Node {
         Peer(TcpStream::connect(self.address).await.unwrap())
     }
 
+    /// Waits until this replica has claimed the log that its leader has given up.
+    pub(crate) async fn await_claim(&self) {
+        eventually(async || self.follower.as_ref().unwrap().is_finished()).await;
+    }
+
     /// The password of a user is its name.
     pub(crate) async fn log_in(&self, user: &str) -> Peer {
         let mut peer = self.connect().await;

@@ -75,6 +75,7 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     if matches!(storage, Storage::Folder(_)) {
         write_section(storage, &program, first, "contracts");
         write_section(storage, &program, first, "schemas");
+        write_permit(storage, &program, first);
         program.settings.push(HISTORY);
         write_section(storage, &program, first, "deletions");
     }
@@ -102,6 +103,12 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     if matches!(storage, Storage::Folder(_)) {
         write_section(storage, &program, second, "deletions");
     }
+    write_permit(storage, &program, second);
+}
+
+fn write_permit(storage: &Storage, program: &Program, player: &mut Player) {
+    let server = storage.serve(program, &["ottla.transactions.early.ack.pattern=.*-early"]);
+    player.play("permits", &mut Session::log_in(&server), None);
 }
 
 fn newest_snapshot(storage: &Storage) -> Option<String> {
@@ -180,9 +187,12 @@ fn record(storage: &Storage, players: &mut [Player; 2]) -> String {
         Storage::Folder(_) => &["read adopted", "read", "continue", "undelete"],
         Storage::Bucket(_) => &["read", "continue"],
     };
-    // The first player has written to a bucket at a level without the registry.
+    // The first player has written to a bucket at a level without the registry and without permits.
     let without_schemas = usize::from(matches!(storage, Storage::Bucket(_)));
-    let lives = [(first, &["read schemas", "continue schemas"][..]), (&["read again"], &["read schemas"])];
+    let lives = [
+        (first, &["read schemas", "continue schemas", "continue permits"][..]),
+        (&["read again"], &["read schemas"]),
+    ];
     let mut program = Program::released();
     program.settings.extend(matches!(storage, Storage::Folder(_)).then_some(HISTORY));
     let lives = lives.map(|(sections, schema_sections)| {

@@ -8,7 +8,7 @@ impl Log {
     /// The position that a reply computed now has to wait for: [`Log::end`], after a new group if the lease has ended.
     /// That group becomes durable only if no other node has led meanwhile (C-16).
     pub fn reply_position(&self) -> LogPosition {
-        if self.core.slot_store().is_some_and(|store| !store.holds_lease()) {
+        if self.has_lost_lease() {
             self.mark();
         }
         self.end()
@@ -16,7 +16,11 @@ impl Log {
 
     /// As [`Log::reply_position`], for a reply that depends on no record after `needed`.
     pub fn reply_position_for(&self, needed: LogPosition) -> LogPosition {
-        if self.core.slot_store().is_some() { self.reply_position() } else { needed }
+        if self.has_lost_lease() { self.reply_position() } else { needed }
+    }
+
+    fn has_lost_lease(&self) -> bool {
+        self.core.slot_store().is_some_and(|store| !store.holds_lease())
     }
 
     /// With a WAL: the number of the next check of the bucket's claims. A reply that is computed now from durable state

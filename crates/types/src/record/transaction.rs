@@ -16,6 +16,8 @@ pub enum TransactionRecord {
     TransactionEnded(TransactionEnded),
     /// A transactional id expired (T-143).
     TransactionForgotten(TransactionForgotten),
+    /// A transactional id gained or lost its permit for early acknowledgements (T-300).
+    PermitChanged(PermitChanged),
 }
 
 /// Producer ids that count as assigned.
@@ -101,4 +103,35 @@ pub struct TransactionEnded {
 pub struct TransactionForgotten {
     /// The id.
     pub transactional_id: String,
+}
+
+/// Which steps of an id's transactions the leader may acknowledge before they are durable. The permit tells the next
+/// leader which transactions may have lost a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Permit {
+    /// No steps.
+    None,
+    /// All steps but the one that begins a transaction. It is for transaction version 1.
+    AfterFirstStep,
+    /// All steps. It is for transaction version 2.
+    AllSteps,
+    /// The leader that granted the permit has crashed. The id commits nothing until its epoch changes, which also ends
+    /// this state.
+    Revoked,
+}
+
+impl Permit {
+    /// Whether it allows any early acknowledgement.
+    pub fn is_granted(self) -> bool {
+        matches!(self, Permit::AfterFirstStep | Permit::AllSteps)
+    }
+}
+
+/// The new permit of a transactional id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PermitChanged {
+    /// The id.
+    pub transactional_id: String,
+    /// It replaces the previous one.
+    pub permit: Permit,
 }

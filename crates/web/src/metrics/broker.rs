@@ -113,6 +113,16 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
     let ended = |result: &'static str, count: u64| -> (Labels<'static>, u64) {
         (vec![("result", result.into())], count)
     };
+    encoder.counter(
+        "ottla_early_acks",
+        "Steps of transactions that were acknowledged without waiting for the log",
+        metrics.early_acks.get(),
+    )?;
+    encoder.counter(
+        "ottla_early_ack_refused_commits",
+        "Commits that were refused because a crash may have lost steps that were acknowledged early",
+        metrics.refused_commits.get(),
+    )?;
     encoder.counters(
         "ottla_transactions_ended",
         "Transactions that committed, or aborted for any reason",

@@ -37,6 +37,11 @@ pub(super) fn write_cluster(
         "Age of the oldest open transaction; 0 if there is none",
         figures.oldest_transaction_age_ms as f64 / 1000.0,
     )?;
+    encoder.gauges(
+        "ottla_early_ack_producer",
+        "1 for each transactional id whose steps are acknowledged early",
+        figures.early_ack_ids.iter().map(|id| (vec![("transactional_id", id.as_str().into())], 1)),
+    )?;
     encoder.gauge("ottla_transactional_ids", "Known transactional ids", figures.transactional_ids)?;
     encoder.gauge(
         "ottla_producers",

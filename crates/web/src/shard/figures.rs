@@ -41,6 +41,8 @@ pub(crate) struct ShardFigures {
     pub(crate) offsets: Vec<OffsetFigures>,
     pub(crate) transactional_ids: usize,
     pub(crate) open_transactions: usize,
+    /// The first transactional ids that get early acknowledgements.
+    pub(crate) early_ack_ids: Vec<String>,
     /// 0 if no transaction is open.
     pub(crate) oldest_transaction_age_ms: i64,
     pub(crate) now_ms: i64,
@@ -130,6 +132,12 @@ impl ShardFigures {
         let ages = shard.transactions().open().map(|one| now.since(one.state().started).0);
         ShardFigures {
             transactional_ids: shard.transactions().count(),
+            early_ack_ids: shard
+                .transactions()
+                .permit_holders()
+                .take(MAX_SERIES)
+                .map(str::to_owned)
+                .collect(),
             open_transactions: shard.transactions().open_count(),
             oldest_transaction_age_ms: ages.fold(0, i64::max),
             now_ms: now.0,

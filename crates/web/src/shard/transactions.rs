@@ -7,7 +7,7 @@ use ottla_broker::Context;
 use ottla_broker::host::HostError;
 use ottla_core::Shard;
 use ottla_core::transactions::Transaction;
-use ottla_types::record::TransactionStatus;
+use ottla_types::record::{Permit, TransactionStatus};
 use ottla_types::{Millis, TopicPartition};
 use serde::Serialize;
 
@@ -22,6 +22,8 @@ pub(crate) struct TransactionRow {
     /// How long the transaction has been open, in milliseconds; none if it is not.
     pub(crate) age_ms: Option<i64>,
     pub(crate) updated_ms: i64,
+    /// Whether its steps are acknowledged before they are durable.
+    pub(crate) early_acks: bool,
 }
 
 /// A partition whose last stable offset is held back.
@@ -48,6 +50,10 @@ pub(crate) struct TransactionDetail {
     /// How long the transaction has been open, in milliseconds; none if it is not.
     pub(crate) age_ms: Option<i64>,
     pub(crate) updated_ms: i64,
+    /// Whether its steps are acknowledged before they are durable.
+    pub(crate) early_acks: bool,
+    /// A crash may have lost such steps, so its next commit is refused.
+    pub(crate) steps_lost: bool,
     pub(crate) partitions: Vec<PartitionRow>,
     /// Offsets that are committed when the transaction commits.
     pub(crate) staged: Vec<StagedOffset>,
@@ -86,7 +92,7 @@ pub(crate) async fn list(
         let all = shard.transactions();
         let idle = all.iter().filter(|one| !is_open(one));
         let matching = all.open().chain(idle).filter(|one| one.state().transactional_id.contains(&filter));
-        (matching.map(|one| TransactionRow::of(one, now)).collect(), blocked_partitions(shard, now))
+        (matching.map(|one| TransactionRow::of(shard, one, now)).collect(), blocked_partitions(shard, now))
     });
     read.await
 }
@@ -128,7 +134,7 @@ fn status_name(status: TransactionStatus) -> &'static str {
 }
 
 impl TransactionRow {
-    fn of(transaction: &Transaction, now: Millis) -> TransactionRow {
+    fn of(shard: &Shard, transaction: &Transaction, now: Millis) -> TransactionRow {
         let state = transaction.state();
         TransactionRow {
             id: state.transactional_id.clone(),
@@ -138,6 +144,7 @@ impl TransactionRow {
             partitions: transaction.partitions().len(),
             age_ms: is_open(transaction).then(|| now.since(state.started).0),
             updated_ms: state.updated.0,
+            early_acks: shard.transactions().permit(&state.transactional_id).is_granted(),
         }
     }
 }
@@ -147,6 +154,7 @@ impl TransactionDetail {
         let state = transaction.state();
         let is_open = is_open(transaction);
         let open = OpenTransactions::new(shard, now);
+        let permit = shard.transactions().permit(&state.transactional_id);
         let rows = transaction.partitions().iter();
         let staged = shard.offsets().staged(state.producer_id).filter_map(|(group, at, offset)| {
             Some(StagedOffset {
@@ -167,6 +175,8 @@ impl TransactionDetail {
             started_ms: (state.started >= Millis(0)).then_some(state.started.0),
             age_ms: is_open.then(|| now.since(state.started).0),
             updated_ms: state.updated.0,
+            early_acks: permit.is_granted(),
+            steps_lost: permit == Permit::Revoked,
             partitions: rows.filter_map(|at| PartitionRow::of(shard, *at, transaction, &open)).collect(),
             staged: staged.collect(),
         }

@@ -10,11 +10,15 @@ use ottla_core::partitions::ProduceBatch;
 use ottla_doctor::{Observer, Partition, ProducerKey, Sender, TransactionalRequest};
 use ottla_types::TopicId;
 use ottla_wire::{ErrorCode, Text, Uuid};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The library of Ottla's own commands. They show aborted records only when a user asks for them.
 const OWN_LIBRARY: &str = "ottla";
 /// The state machine waits for the observer's lock, so a large request is reported in parts.
 const ROWS_PER_REPORT: usize = 64;
+/// A local disk is faster than this.
+const NOTICEABLE_WAIT: Duration = Duration::from_millis(10);
 
 pub(crate) fn sender(session: &Session) -> Sender<'_> {
     Sender { client_id: &session.client_id, address: session.peer, library: session.software() }
@@ -31,6 +35,19 @@ pub(crate) fn request<'a>(
         sender: sender(session),
         transactional_id,
         producer,
+    }
+}
+
+/// Reports how long a step of a transaction has waited, if early acknowledgements could have spared it that.
+pub(crate) fn step_answered(ctx: &Context, transactional_id: &str, submitted: Instant) {
+    let wait = submitted.elapsed();
+    let settings = ctx.host.settings();
+    if wait >= NOTICEABLE_WAIT
+        && settings.early_acks.is_available()
+        && !settings.early_acks.selects(transactional_id)
+    {
+        settings
+            .observe(|observer| observer.waited(settings.now().0, transactional_id, wait.as_millis() as i64));
     }
 }
 
@@ -84,6 +101,7 @@ pub(crate) fn refusal(
 /// The batches of a transactional Produce, which are reported when their results are known.
 pub(crate) struct TransactionalBatches {
     producer: ProducerKey,
+    submitted: Instant,
     /// The partition and the number of records of each. None for an unknown topic.
     batches: Vec<Option<(Partition, i64)>>,
 }
@@ -101,6 +119,7 @@ impl TransactionalBatches {
         };
         Some(TransactionalBatches {
             producer: ProducerKey { id: first.producer_id.0, epoch: first.producer_epoch.0 },
+            submitted: Instant::now(),
             batches: batches.iter().map(row).collect(),
         })
     }
@@ -113,6 +132,7 @@ impl TransactionalBatches {
         transactional_id: &str,
         results: impl Iterator<Item = Result<i64, ErrorCode>> + Clone,
     ) {
+        step_answered(ctx, transactional_id, self.submitted);
         if let Some(code) = results.clone().find_map(Result::err) {
             refusal(ctx, session, transactional_id, self.producer, code);
         }

@@ -8,8 +8,8 @@ use crate::context::Context;
 use crate::host::HostError;
 use crate::security::audit;
 use crate::session::Session;
-use ottla_core::Shard;
-use ottla_core::offsets::{CommitOffsets, OffsetLookup, TopicOffsets};
+use ottla_core::offsets::{CommitOffsets, CommitOffsetsReply, OffsetLookup, TopicOffsets};
+use ottla_core::{Attributed, Shard};
 use ottla_types::TopicPartition;
 use ottla_wire::messages::OffsetCommitResponse;
 
@@ -30,24 +30,26 @@ struct Move {
 }
 
 impl OffsetReset {
-    /// Reads the offsets that a commit is about to replace, and returns the commit.
-    pub(crate) async fn before(
+    /// Submits a commit with the first poll. Returns its results, and the offsets that it has replaced.
+    pub(crate) async fn submit(
         ctx: &Context,
-        group_id: &str,
+        session: &Session,
         commit: CommitOffsets,
-    ) -> Result<(OffsetReset, CommitOffsets), HostError> {
-        let group = group_id.to_owned();
-        let look = ctx.host.peek(move |shard, _, _| {
-            let topics = commit.topics.iter().map(|topic| TopicMoves::of(shard, &group, topic));
-            (OffsetReset(topics.collect()), commit)
-        });
-        look.await
+    ) -> Result<(CommitOffsetsReply, OffsetReset), HostError> {
+        let continues_series = session.continues_commits(&commit.member.group_id);
+        let author = session.author();
+        let make = move |shard: &Shard| {
+            let topics =
+                commit.topics.iter().map(|topic| TopicMoves::of(shard, &commit.member.group_id, topic));
+            let reset = OffsetReset(topics.collect());
+            let is_progress = continues_series && reset.moves_forward();
+            (Attributed { author: (!is_progress).then_some(author), command: commit }, reset)
+        };
+        ctx.host.submit_with(make).await
     }
 
-    /// Whether the commit looks like the progress of a consumer.
-    pub(crate) fn is_progress(&self, session: &Session, group_id: &str) -> bool {
-        let mut moves = self.0.iter().flat_map(|topic| &topic.moves);
-        session.continues_commits(group_id) && moves.all(|one| one.from <= Some(one.to))
+    fn moves_forward(&self) -> bool {
+        self.0.iter().flat_map(|topic| &topic.moves).all(|one| one.from <= Some(one.to))
     }
 
     /// Logs the offsets that the response confirms, unless they are the progress of a consumer.
@@ -59,7 +61,7 @@ impl OffsetReset {
         if self.0.iter().all(|topic| topic.moves.is_empty()) {
             return;
         }
-        let is_progress = self.is_progress(session, group_id);
+        let is_progress = session.continues_commits(group_id) && self.moves_forward();
         session.note_commit(group_id);
         if is_progress {
             return;

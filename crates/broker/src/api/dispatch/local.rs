@@ -60,7 +60,7 @@ async fn answer_frame(
         session: Arc::clone(session),
         version,
         correlation_id: 0,
-        is_large: bytes.len() > LARGE_REQUEST,
+        needs_pool: bytes.len() > LARGE_REQUEST,
     };
     let (mut reply, _charge) = ctx.work.run(call.begin(bytes, body)?, AnswerCharge::default()).await;
     let response = loop {

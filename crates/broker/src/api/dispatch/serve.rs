@@ -3,8 +3,8 @@
 use super::any_api::{AnyOutcome, AnyRequest};
 use super::throttle::with_busy_time;
 use super::{Call, log_line};
+use crate::api::Outcome;
 use crate::api::common::{injection, partition_lists};
-use crate::api::{Order, Outcome};
 use crate::context::Context;
 use crate::net::{Reply, ReplyFuture};
 use crate::observe::metrics::with_wait_timer;
@@ -43,8 +43,7 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call) -> ReplyFuture
 }
 
 pub(super) async fn serve(request: Box<dyn AnyRequest>, call: Call) -> Reply {
-    // A request that overlaps must take its place in the order first.
-    if call.is_large && call.row.order == Order::InOrder {
+    if call.needs_pool {
         work::move_to(Pool::Answers).await;
     }
     let quotas = call.ctx.host.settings().quotas();

@@ -78,10 +78,12 @@ impl Route {
         let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
         let sizes = partitions.flat_map(|one| &one.records).map(Records::len);
         let novelty = note_partitions(ctx, session, request);
+        let early_acks = &ctx.host.settings().early_acks;
         let shape = RequestShape {
             bytes: sizes.clone().sum(),
             largest_batch_bytes: sizes.max().unwrap_or(0),
             is_transactional: request.transactional_id.is_some(),
+            has_permit: request.transactional_id.as_ref().is_some_and(|id| early_acks.has_permit(id)),
             is_first_write: novelty != Novelty::None,
         };
         let window = session.produce_window();

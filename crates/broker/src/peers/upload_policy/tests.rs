@@ -8,12 +8,14 @@ const SMALL_BATCHES: RequestShape = RequestShape {
     bytes: 12 << 14,
     largest_batch_bytes: 1 << 14,
     is_transactional: false,
+    has_permit: false,
     is_first_write: false,
 };
 const LARGE_BATCH: RequestShape = RequestShape {
     bytes: 1_000_000,
     largest_batch_bytes: 1_000_000,
     is_transactional: false,
+    has_permit: false,
     is_first_write: false,
 };
 

@@ -39,6 +39,12 @@ const MAX_MERGED_PART_BYTES: f64 = 64.0 * MIB / 3.0;
 const MERGE_READ_BYTES: f64 = 2.0 * MIB;
 /// The average download for a consumer of a backlog, as `cargo xtask bench backlog` measures it.
 const BACKLOG_READ_BYTES: f64 = 5e6;
+/// The writes that a transaction of the Java client waits for in turn: its records, its offsets and its commit.
+const WRITES_PER_TRANSACTION: f64 = 3.0;
+/// The Java client waits for a write after five batches of 16 KiB.
+const WINDOW_BYTES: f64 = 80.0 * 1024.0;
+/// Records that were acknowledged early get a write of their own at this size.
+const LINGER_BYTES: f64 = 0.5 * MIB;
 
 pub(super) struct Load {
     pub(super) bytes_per_second: f64,
@@ -47,6 +53,9 @@ pub(super) struct Load {
     pub(super) zones: f64,
     pub(super) put_seconds: f64,
     pub(super) producers_wait: bool,
+    /// None unless all records are in transactions.
+    pub(super) transactions_per_second: Option<f64>,
+    pub(super) has_early_acks: bool,
     pub(super) has_wal: bool,
     pub(super) partitions: f64,
     pub(super) backlog_bytes_per_second: f64,
@@ -69,6 +78,15 @@ impl Load {
         if JOB_BYTES / self.partitions <= MAX_MERGED_PART_BYTES { self.bytes_per_second } else { 0.0 }
     }
 
+    /// The writes per second if no two producers shared one.
+    fn wanted_writes(&self) -> f64 {
+        match self.transactions_per_second {
+            None => self.bytes_per_second / self.request_bytes,
+            Some(commits) if self.has_early_acks => commits + self.bytes_per_second / LINGER_BYTES,
+            Some(commits) => commits * WRITES_PER_TRANSACTION + self.bytes_per_second / WINDOW_BYTES,
+        }
+    }
+
     pub(super) fn requests(&self) -> Vec<Requests> {
         let Load {
             bytes_per_second, request_bytes, nodes, zones, put_seconds, producers_wait, has_wal, ..
@@ -86,8 +104,7 @@ impl Load {
         let in_flight = if producers_wait { OVERLAPPING_GROUPS } else { 1.0 };
         let full_groups = (bytes_per_second - uploaders * uploaded) / GROUP_BYTES;
         let most = GROUPS_PER_SECOND.max(in_flight / put_seconds).max(full_groups);
-        // A group with data needs a request.
-        let with_data = if has_wal { 0.0 } else { most.min(bytes_per_second / request_bytes) };
+        let with_data = if has_wal { 0.0 } else { most.min(self.wanted_writes()) };
         let groups = if has_wal { 0.0 } else { with_data + heartbeats(with_data) };
         let full_bundles = (bytes_per_second - uploaders * uploaded) / OBJECT_BYTES;
         let bundles =
@@ -143,6 +160,8 @@ mod tests {
             zones: 1.0,
             put_seconds: 0.2,
             producers_wait: false,
+            transactions_per_second: None,
+            has_early_acks: false,
             has_wal: false,
             partitions: 1.0,
             backlog_bytes_per_second: 0.0,
@@ -155,6 +174,17 @@ mod tests {
 
     fn rate_of(purpose: &str, megabytes: f64, nodes: f64) -> f64 {
         rate(purpose, &load(megabytes, nodes))
+    }
+
+    #[test]
+    fn early_acknowledgements_save_two_of_three_writes_until_transactions_share_them_anyway() {
+        let puts = |commits, has_early_acks| {
+            let pipelines =
+                Load { producers_wait: true, transactions_per_second: Some(commits), ..load(0.001, 3.0) };
+            rate("log", &Load { has_early_acks, ..pipelines }).round()
+        };
+        assert_eq!([puts(8.0, false), puts(8.0, true)], [24.0, 8.0]);
+        assert_eq!([puts(1000.0, false), puts(1000.0, true)], [30.0, 30.0]);
     }
 
     #[test]

@@ -276,6 +276,7 @@ impl Ask {
                     producer_epoch: pair.1,
                     commit,
                     bump,
+                    wants_early_acks: false,
                 })
             }
         }

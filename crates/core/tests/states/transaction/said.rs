@@ -100,6 +100,7 @@ fn end_word(error: EndError) -> &'static str {
         EndError::UnknownProducer => "owner",
         EndError::Fenced => "fenced",
         EndError::InvalidState => "state",
+        EndError::StepsLost => "steps lost",
     }
 }
 

@@ -1,0 +1,178 @@
+//! Early acknowledgements while the leader's writes are held back. `cargo xtask early-acks` has the stock clients.
+
+use crate::cluster::requests::{TOPIC, create, fetch, fetched, produce_with, produced};
+use crate::cluster::world::{Cluster, Node, Peer};
+use ottla_bucket::Clock;
+use ottla_wire::batch::BatchBuilder;
+use ottla_wire::codec::Compression;
+use ottla_wire::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use ottla_wire::messages::{EndTxnRequest, InitProducerIdRequest, ProduceRequest, TxnOffsetCommitRequest};
+use ottla_wire::{ErrorCode, Uuid};
+use std::time::Duration;
+
+const ID: &str = "billing-1";
+const PATTERN: (&str, &str) = ("ottla.transactions.early.ack.pattern", "billing-.*");
+
+/// A producer of transaction version 2.
+struct Producer {
+    peer: Peer,
+    topic_id: Uuid,
+    id: i64,
+    epoch: i16,
+    sequence: i32,
+}
+
+impl Producer {
+    /// Returns after a first commit with offsets.
+    async fn start(node: &Node) -> Producer {
+        let mut peer = node.connect().await;
+        let topic_id = create(&mut peer).await;
+        let init = InitProducerIdRequest {
+            transactional_id: Some(ID.into()),
+            transaction_timeout_ms: 600_000,
+            ..Default::default()
+        };
+        let id = peer.call(&init, 4).await.producer_id;
+        let mut producer = Producer { peer, topic_id, id, epoch: 0, sequence: 0 };
+        producer.send_offset().await;
+        assert_eq!(producer.end(true).await, ErrorCode::NONE);
+        producer
+    }
+
+    fn next_batch(&mut self, bytes: usize) -> ProduceRequest {
+        let builder = BatchBuilder::new(Compression::None).producer(self.id, self.epoch, self.sequence);
+        self.sequence += 1;
+        ProduceRequest {
+            transactional_id: Some(ID.into()),
+            ..produce_with(builder.transactional(true), bytes)
+        }
+    }
+
+    async fn produce(&mut self, bytes: usize) {
+        let request = self.next_batch(bytes);
+        produced(&self.peer.call(&request, 12).await).unwrap();
+    }
+
+    async fn assert_produce_waits(&mut self, bytes: usize) {
+        let request = self.next_batch(bytes);
+        self.peer.send(&request, 12).await;
+        self.peer.assert_silent().await;
+    }
+
+    async fn send_offset(&mut self) {
+        let partitions = vec![TxnOffsetCommitRequestPartition::default()];
+        let request = TxnOffsetCommitRequest {
+            transactional_id: ID.into(),
+            group_id: "billing".into(),
+            producer_id: self.id,
+            producer_epoch: self.epoch,
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: TOPIC.into(),
+                partitions,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        assert_eq!(self.peer.call(&request, 5).await.topics[0].partitions[0].error_code, 0);
+    }
+
+    fn ending(&self, committed: bool) -> EndTxnRequest {
+        EndTxnRequest {
+            transactional_id: ID.into(),
+            producer_id: self.id,
+            producer_epoch: self.epoch,
+            committed,
+            ..Default::default()
+        }
+    }
+
+    async fn end(&mut self, commit: bool) -> ErrorCode {
+        let response = self.peer.call(&self.ending(commit), 5).await;
+        if response.error_code == 0 {
+            self.epoch = response.producer_epoch;
+            self.sequence = 0;
+        }
+        ErrorCode(response.error_code)
+    }
+
+    /// The offsets of the batches and markers that a read_uncommitted consumer gets.
+    async fn visible(&mut self) -> Vec<i64> {
+        fetched(&self.peer.call(&fetch(self.topic_id, 0), 13).await).unwrap()
+    }
+}
+
+#[tokio::test]
+async fn t_301_only_the_commit_waits_and_no_consumer_sees_the_steps_before_they_are_durable() {
+    let cluster = Cluster::new(&[PATTERN]);
+    let node = cluster.node().await;
+    let mut producer = Producer::start(&node).await;
+    node.gate.close();
+    producer.produce(1).await;
+    producer.send_offset().await;
+    assert_eq!(producer.visible().await, [0; 0]);
+    producer.peer.send(&producer.ending(true), 5).await;
+    producer.peer.assert_silent().await;
+    node.gate.open();
+    assert_eq!(producer.peer.receive::<EndTxnRequest>(5).await.unwrap().error_code, 0);
+    assert_eq!(producer.visible().await, [0, 1]);
+    assert_eq!(node.host.metrics().early_acks.get(), 2);
+}
+
+#[tokio::test]
+async fn t_300_steps_wait_by_default_for_other_ids_and_at_a_lower_level() {
+    for settings in [&[][..], &[(PATTERN.0, "billing")], &[PATTERN, ("ottla.cluster.level.max", "6")]] {
+        let cluster = Cluster::new(settings);
+        let node = cluster.node().await;
+        let mut producer = Producer::start(&node).await;
+        node.gate.close();
+        producer.assert_produce_waits(1).await;
+    }
+}
+
+#[tokio::test]
+async fn t_302_t_304_a_crash_of_the_leader_aborts_the_transaction_and_a_stop_does_not() {
+    for is_crash in [true, false] {
+        let cluster = Cluster::new(&[PATTERN]);
+        let leader = cluster.node().await;
+        let mut successor = cluster.node().await;
+        let mut producer = Producer::start(&leader).await;
+        leader.gate.close();
+        producer.produce(1).await;
+        if !is_crash {
+            leader.gate.open();
+            leader.host.stop();
+            successor.await_claim().await;
+        }
+        cluster.promote(&mut successor).await;
+        producer.peer = successor.connect().await;
+        producer.send_offset().await;
+        if is_crash {
+            assert_eq!(producer.end(true).await, ErrorCode::TRANSACTION_ABORTABLE);
+            assert_eq!(producer.end(false).await, ErrorCode::NONE);
+            producer.produce(1).await;
+        }
+        assert_eq!(producer.end(true).await, ErrorCode::NONE);
+        assert_eq!(producer.visible().await, [0, 1]);
+    }
+}
+
+#[tokio::test]
+async fn t_305_steps_wait_when_the_log_is_far_behind_or_the_lease_has_ended() {
+    for has_lease in [true, false] {
+        let cluster = Cluster::new(&[PATTERN]);
+        let node = cluster.node().await;
+        let mut producer = Producer::start(&node).await;
+        node.gate.close();
+        if has_lease {
+            // Two of these fill a segment of 1 MiB.
+            for _ in 0..32 {
+                producer.produce(500_000).await;
+            }
+        } else {
+            cluster.bucket.sleep(Duration::from_secs(3));
+        }
+        producer.assert_produce_waits(500_000).await;
+    }
+}
