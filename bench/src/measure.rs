@@ -12,7 +12,9 @@ use transactions::TransactionClient;
 pub(crate) mod backlog;
 mod clients;
 pub(crate) mod cluster;
+mod commit_delay;
 mod memory_store;
+pub(crate) mod pipeline;
 mod probe;
 pub(crate) mod produce;
 mod relay;
@@ -29,6 +31,7 @@ pub(crate) fn prepare(work: Work) -> Result<(), String> {
         Work::Cluster(ClusterWork::Librdkafka { .. }) | Work::Librdkafka { .. } => {
             programs::build_librdkafka("data/perf")
         }
+        Work::Pipeline(_) => pipeline::prepare(),
         _ => Ok(()),
     }
 }
@@ -49,7 +52,7 @@ pub(crate) fn run(
         Work::Transactions(transactions) => transaction_client.measure(transactions, broker, millis),
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
         Work::Backlog(..) | Work::CatchUp(_) => Err("a backlog has processes of its own".to_owned()),
-        Work::Cluster(_) => Err("a cluster has processes of its own".to_owned()),
+        Work::Cluster(_) | Work::Pipeline(_) => Err("a cluster has processes of its own".to_owned()),
     }
 }
 

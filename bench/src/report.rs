@@ -13,6 +13,8 @@ const COMPARISONS: &[(Side, &[Side])] = &[
     (OttlaMemory, &[Kfake]),
     (OttlaBucket, &[OttlaDisk]),
     (OttlaCluster, &[KafkaCluster]),
+    (BucketEarly, &[Bucket, Limit]),
+    (WalEarly, &[Wal]),
     (OtherDisk, &[OttlaDisk]),
     (OtherOs, &[OttlaOs]),
 ];

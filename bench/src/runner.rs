@@ -6,6 +6,7 @@ use crate::figures::Sample;
 use crate::measure;
 use crate::measure::backlog::Backlogs;
 use crate::measure::cluster::Clusters;
+use crate::measure::pipeline::Pipelines;
 use crate::measure::start::Starts;
 use crate::measure::transactions::TransactionClient;
 use crate::programs;
@@ -112,6 +113,7 @@ pub(crate) struct Runner<'a> {
     starts: Starts,
     clusters: Clusters,
     backlogs: Backlogs,
+    pipelines: Pipelines,
     started: Instant,
 }
 
@@ -139,6 +141,7 @@ impl<'a> Runner<'a> {
             starts: Starts::default(),
             clusters: Clusters::default(),
             backlogs: Backlogs::default(),
+            pipelines: Pipelines::default(),
             started: Instant::now(),
         })
     }
@@ -154,9 +157,13 @@ impl<'a> Runner<'a> {
             java: sides.iter().any(|side| side.is_kafka()).then(java_version),
             measurements: Vec::new(),
         };
-        if matches!(cases[0].work, Work::Cluster(_) | Work::Backlog(..) | Work::CatchUp(_)) {
+        if matches!(
+            cases[0].work,
+            Work::Cluster(_) | Work::Backlog(..) | Work::CatchUp(_) | Work::Pipeline(_)
+        ) {
             self.brokers.clear();
             sides.into_iter().for_each(|side| self.run_alone(scenario, &cases, side, &mut results));
+            self.pipelines = Pipelines::default();
             return Some(results);
         }
         let shares_kafka = !matches!(cases[0].work, Work::Start(_));
@@ -231,6 +238,7 @@ impl<'a> Runner<'a> {
         let megabytes = self.selection.megabytes;
         match work {
             Work::Start(start) => self.starts.measure(start, side, other),
+            Work::Pipeline(work) => self.pipelines.measure(work, side, millis),
             Work::Cluster(work) => self.clusters.measure(work, side, millis),
             Work::Backlog(backlog, reader) => {
                 self.backlogs.measure(backlog, reader, side, 2 * megabytes * 1_000_000)

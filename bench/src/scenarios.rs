@@ -5,6 +5,7 @@ use crate::scenario::Scenario;
 mod backlog;
 mod cluster;
 mod headline;
+mod pipeline;
 mod produce;
 mod start;
 
@@ -16,6 +17,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         headline::headline(),
         produce::sustained(),
         cluster::cluster(),
+        pipeline::pipeline(),
         backlog::backlog(),
     ]
 }

@@ -20,6 +20,16 @@ pub(crate) enum Side {
     OttlaCluster,
     /// Three nodes of Ottla in three zones, without a WAL, on versitygw with 50 ms added to each request
     OttlaNoWal,
+    /// Three nodes of Ottla on a store in memory that takes 50 ms per request
+    Bucket,
+    /// The same with early acknowledgements
+    BucketEarly,
+    /// Those nodes and that store, and PostgreSQL with a synchronous standby
+    Wal,
+    /// The same with early acknowledgements
+    WalEarly,
+    /// One Ottla with --durability os, behind a proxy that delays only EndTxn, by 55 ms
+    Limit,
     /// Three nodes of Apache Kafka with three replicas: it acknowledges from their page caches
     KafkaCluster,
     /// The build of Ottla that --other names, synced
@@ -56,7 +66,7 @@ impl Side {
 
     /// Whether it leaves pages for the system to write later.
     pub(crate) fn leaves_dirty_pages(self) -> bool {
-        matches!(self, Side::OttlaOs | Side::OtherOs | Side::KafkaCache)
+        matches!(self, Side::OttlaOs | Side::OtherOs | Side::KafkaCache | Side::Limit)
     }
 }
 

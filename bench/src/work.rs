@@ -21,6 +21,17 @@ pub(crate) enum Work {
     Backlog(Backlog, BacklogReader),
     /// Catch up with a producer on three nodes after a pause, while no other side runs.
     CatchUp(Client),
+    /// An application from end to end, while no other side runs.
+    Pipeline(PipelineWork),
+}
+
+/// A request to a program of e2e/bench/pipeline.
+#[derive(Clone, Copy)]
+pub(crate) struct PipelineWork {
+    pub(crate) client: Client,
+    pub(crate) kind: &'static str,
+    /// 0 is no limit.
+    pub(crate) records_per_second: u32,
 }
 
 impl Work {
@@ -29,6 +40,7 @@ impl Work {
         match self {
             Work::Java(_) | Work::Transactions(_) => Some(Client::Java),
             Work::Librdkafka { .. } => Some(Client::Librdkafka),
+            Work::Pipeline(work) => Some(work.client),
             _ => None,
         }
     }

@@ -13,21 +13,23 @@ ARTIFACTS = [
 # One topic for each of the sink's strategies to name transactions.
 OUTPUTS = ["INCREMENTING", "POOLING"]
 RECORDS_PER_ROUND = 300
+# Flink treats acknowledged records as prepared, so even this pattern must leave its producers out.
+EARLY_ACKS = {"ottla.transactions.early.ack.pattern": ".*"}
 
 
 def witness(run):
     class_path = compile_java("FlinkJob", maven("flink", ARTIFACTS))
-    broker = run.start_broker()
+    broker = run.start_broker(EARLY_ACKS if run.against == "ottla" else {})
     client.create_topics(broker, "input", *OUTPUTS)
     job = run.start("job", java(class_path, f"-Djava.io.tmpdir={run.folder}", "FlinkJob", broker.address))
     values = []
-    for event in ["first", "fail-in-checkpoint", "fail-after-checkpoint", "kill-broker", "last"]:
+    for event in ["first", "fail-in-checkpoint", "fail-after-checkpoint", "kill-broker-1", "kill-broker-2", "kill-broker-3", "last"]:
         new_values = client.numbered(event, 1, RECORDS_PER_ROUND) + [event]
         values += new_values
         client.produce(broker, "input", new_values)
         if event.startswith("fail"):
             run.wait_for(event, lambda: f"planned failure: {event}" in job.output())
-        if event == "kill-broker":
+        if event.startswith("kill-broker"):
             client.wait_for_values(run, broker, OUTPUTS[0], [event], "read_uncommitted")
             run.kill_and_restart(broker.process)
         for topic in OUTPUTS:
@@ -38,4 +40,5 @@ def witness(run):
         exactly_once(client.read(broker, topic), values, topic)
     aborted = [client.count_aborted(broker, topic) for topic in OUTPUTS]
     check(min(aborted) > 0, f"the failed checkpoint left no aborted records: {aborted}")
+    check("acknowledged early" not in broker.process.output(), "a producer of Flink had early acknowledgements")
     return f"{len(values)} records exactly once in each of 2 sinks; {sum(aborted)} aborted records"

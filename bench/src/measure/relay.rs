@@ -93,7 +93,7 @@ impl Relay {
     }
 }
 
-fn copy(mut from: &TcpStream, mut to: &TcpStream, before_write: impl Fn(&[u8])) -> io::Result<()> {
+pub(super) fn copy(mut from: &TcpStream, mut to: &TcpStream, before_write: impl Fn(&[u8])) -> io::Result<()> {
     to.set_nodelay(true)?;
     let mut buffer = vec![0; 256 << 10];
     while let Ok(len @ 1..) = from.read(&mut buffer) {

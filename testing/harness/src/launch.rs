@@ -95,7 +95,7 @@ pub struct Node {
     /// The port of the plaintext listener.
     pub(crate) port: u16,
     /// The `HOST:PORT` that its clients receive, if it is not the listener's own.
-    pub(crate) advertised: Option<String>,
+    pub advertised: Option<String>,
     pub(crate) listeners: Vec<Listener>,
     /// The longest time from the start to the first answer.
     pub(crate) start_limit: Duration,

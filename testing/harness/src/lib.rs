@@ -7,6 +7,7 @@ mod client_faults;
 mod compaction;
 mod conformance;
 pub mod e2e;
+mod early_acks;
 mod eos;
 mod failover;
 mod false_alarms;
@@ -67,6 +68,8 @@ pub enum Driver {
     Pages,
     /// Prove exactly-once under `kill -9` of the broker and of the workers.
     Eos(eos::Options),
+    /// Kill the leader while it has acknowledged steps that are not durable, under stock clients.
+    EarlyAcks(early_acks::Options),
     /// Search broker logs for warnings about applications, or prove that the search finds a real one.
     #[command(subcommand)]
     FalseAlarms(false_alarms_command::Action),
@@ -113,6 +116,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Import(options) => import::run(&options),
         Driver::Pages => pages::run(),
         Driver::Eos(options) => eos::run(&options),
+        Driver::EarlyAcks(options) => early_acks::run(&options),
         Driver::FalseAlarms(action) => false_alarms_command::run(&action),
         Driver::Failover(options) => failover::run(&options),
         Driver::Network(options) => network::run(&options),

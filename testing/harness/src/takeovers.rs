@@ -2,7 +2,7 @@
 //! e2e/network/README.md describes the checks.
 
 mod age;
-mod deployment;
+pub(crate) mod deployment;
 mod restart;
 mod stalls;
 

@@ -18,6 +18,7 @@ pub(crate) struct Client {
     pub(crate) name: String,
     pub(crate) title: String,
     pub(crate) language: String,
+    folder: Option<String>,
     needs: Option<String>,
     #[serde(default)]
     manifests: Vec<String>,
@@ -101,7 +102,7 @@ impl Client {
     }
 
     fn folder(&self) -> PathBuf {
-        process::root().join(&self.home).join("clients").join(&self.name)
+        process::root().join(&self.home).join("clients").join(self.folder.as_ref().unwrap_or(&self.name))
     }
 
     fn out(&self) -> PathBuf {

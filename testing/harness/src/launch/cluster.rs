@@ -34,8 +34,7 @@ impl Cluster {
     }
 
     pub(crate) fn use_postgres(&mut self, pair: &Pair) {
-        self.set_wal(Some(&pair.url()));
-        self.nodes.iter_mut().for_each(|node| node.environment.push(("PGPASSWORD", PASSWORD.to_owned())));
+        use_postgres(&mut self.nodes, pair);
     }
 
     pub(crate) fn set_wal(&mut self, url: Option<&str>) {
@@ -60,8 +59,16 @@ pub fn nodes(program: &Program, folder: &Path, store_port: u16) -> Result<Vec<No
     (1..=3).map(node).collect()
 }
 
+/// Gives the nodes their WAL, from their next start on.
+pub fn use_postgres(nodes: &mut [Node], pair: &Pair) {
+    for node in nodes {
+        node.wal = Some(pair.url());
+        node.environment.push(("PGPASSWORD", PASSWORD.to_owned()));
+    }
+}
+
 /// The value of `bootstrap.servers` with the nodes that run.
-pub(crate) fn bootstrap(nodes: &[Node]) -> String {
+pub fn bootstrap(nodes: &[Node]) -> String {
     let running = nodes.iter().filter(|node| node.process().is_some());
     running.map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
 }

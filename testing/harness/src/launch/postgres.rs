@@ -42,7 +42,7 @@ pub(crate) fn url(ports: &[u16], parameters: &str) -> String {
 
 impl Pair {
     /// Returns when the standby is synchronous. The servers write their logs to this folder.
-    pub(crate) fn start(logs: &Path) -> Result<Pair, String> {
+    pub fn start(logs: &Path) -> Result<Pair, String> {
         let home = PrivateFolder::create()?;
         let superuser_password = format!("{:032x}", fastrand::u128(..));
         let mut primary = Server::new(&home, logs, &superuser_password)?;

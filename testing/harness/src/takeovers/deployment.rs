@@ -16,22 +16,22 @@ const LOAD: Load = Load { workers: 3, record_bytes: 10, pause: Duration::from_mi
 
 /// How long the store takes.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Delays {
-    pub(super) request: Duration,
+pub(crate) struct Delays {
+    pub(crate) request: Duration,
     /// In addition, for each page of a listing.
-    pub(super) page: Duration,
+    pub(crate) page: Duration,
 }
 
-pub(super) struct Deployment {
-    pub(super) nodes: Vec<Node>,
-    pub(super) store: Arc<Store>,
+pub(crate) struct Deployment {
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) store: Arc<Store>,
     endpoints: Vec<Endpoint>,
-    folder: PathBuf,
+    pub(crate) folder: PathBuf,
 }
 
 impl Deployment {
     /// Starts no node.
-    pub(super) fn new(name: &str, delays: Delays) -> Result<Deployment, String> {
+    pub(crate) fn new(name: &str, delays: Delays) -> Result<Deployment, String> {
         let folder = files::fresh_folder(&format!("takeovers/{name}"))?;
         let store = Arc::<Store>::default();
         let served = Arc::clone(&store);
@@ -54,17 +54,17 @@ impl Deployment {
     }
 
     /// Starts a node, and returns the time until it is ready.
-    pub(super) fn start(&mut self, index: usize) -> Result<Duration, String> {
+    pub(crate) fn start(&mut self, index: usize) -> Result<Duration, String> {
         let begun = Instant::now();
         self.nodes[index].spawn()?;
         self.await_ready(index).map(|()| begun.elapsed())
     }
 
-    pub(super) fn start_all(&mut self) -> Result<(), String> {
+    pub(crate) fn start_all(&mut self) -> Result<(), String> {
         (0..self.nodes.len()).try_for_each(|index| self.start(index).map(drop))
     }
 
-    pub(super) fn await_ready(&mut self, index: usize) -> Result<(), String> {
+    pub(crate) fn await_ready(&mut self, index: usize) -> Result<(), String> {
         let what = format!("node {} is ready; see {}", index + 1, self.folder.display());
         process::wait_until(READY_LIMIT, &what, || {
             self.nodes[index].check()?;
@@ -72,12 +72,12 @@ impl Deployment {
         })
     }
 
-    pub(super) fn leader(&self) -> Result<usize, String> {
+    pub(crate) fn leader(&self) -> Result<usize, String> {
         cluster::leader(&self.nodes).ok_or_else(|| "no node leads".to_owned())
     }
 
     /// Starts three transactional workers of librdkafka, and returns when they work.
-    pub(super) fn start_workers(&self, name: &str) -> Result<Workload, String> {
+    pub(crate) fn start_workers(&self, name: &str) -> Result<Workload, String> {
         let clients = workload::load_clients(&["librdkafka".to_owned()])?;
         let mut workload = Workload::create(name, &cluster::bootstrap(&self.nodes), &[], &self.folder)?;
         let begun = Instant::now();
