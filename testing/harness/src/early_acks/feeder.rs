@@ -1,4 +1,4 @@
-//! Writes the input: a record for each partition at a steady pace, through whichever node is up.
+//! Writes the input: a record for each partition at random intervals, through whichever node is up.
 
 use super::LIMIT;
 use super::topics::{INPUT, PARTITIONS};
@@ -14,7 +14,9 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, UNIX_EPOCH};
 
-const PAUSE: Duration = Duration::from_millis(80);
+/// At a fixed pace, a pipeline can stay exactly one record behind, which looks to the doctor like an offset that is one
+/// too low.
+const MAX_PAUSE_MILLIS: u64 = 300;
 /// The broker hands out no id as high as this one, and accepts it for an idempotent producer.
 const PRODUCER_ID: i64 = 1 << 40;
 
@@ -30,7 +32,7 @@ impl Feeder {
             let mut acknowledged = Vec::new();
             let mut connection = None;
             for sequence in
-                (0..).take_while(|_| stopped.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout))
+                (0..).take_while(|_| stopped.recv_timeout(pause()) == Err(RecvTimeoutError::Timeout))
             {
                 let request = request(sequence)?;
                 process::wait_until(LIMIT, "the input is acknowledged", || {
@@ -53,6 +55,10 @@ impl Feeder {
         drop(self.running);
         self.thread.join().map_err(|_| "the feeder has panicked")?
     }
+}
+
+fn pause() -> Duration {
+    Duration::from_millis(fastrand::u64(..MAX_PAUSE_MILLIS))
 }
 
 fn value(partition: i32, sequence: i32) -> String {
