@@ -13,9 +13,9 @@ use crate::reader::LogReader;
 use crate::runs::Runs;
 use crate::snapshot::Snapshotter;
 use crate::stalls::StallTimer;
-use ottla_disk_format::GROUP_HEADER;
 use ottla_disk_format::history::StorageUnit;
 use ottla_disk_format::record::encode;
+use ottla_disk_format::{BLOCK, GROUP_HEADER};
 use ottla_sync::MutexGuard;
 use ottla_types::record::{LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, NeededObjects};
@@ -351,6 +351,12 @@ impl Log {
     #[inline]
     pub fn written_slots(&self) -> u64 {
         self.core.slot_store().and_then(|store| store.written_slots()).unwrap_or(0)
+    }
+
+    /// The most slots that the log can have from a position on; 0 unless each of them costs a reader a request.
+    pub fn max_slots_from(&self, position: LogPosition) -> u64 {
+        let counts_slots = self.core.slot_store().is_some_and(|store| store.written_slots().is_some());
+        if counts_slots { self.end().0.saturating_sub(position.0) / BLOCK } else { 0 }
     }
 
     /// False while the listing of a bucket continues, because [`Log::segments`] lacks the older ones until then.

@@ -59,6 +59,8 @@ pub(super) struct Housekeeping {
     since: Option<Millis>,
     /// The slots that this leader had written then.
     slots_before: u64,
+    /// The slots of earlier leaders since the last snapshot. Without them, short-lived leaders would never write one.
+    inherited_slots: u64,
     /// Something was deleted since the segments were last looked at.
     deleted: bool,
     /// The segments are not looked at before this time.
@@ -94,6 +96,7 @@ impl Housekeeping {
         commands: Mailbox,
         metrics: Arc<Metrics>,
     ) -> Housekeeping {
+        let position = recovered.snapshot.unwrap_or(LogPosition(0));
         Housekeeping {
             snapshotter: log.snapshotter(),
             when,
@@ -101,6 +104,7 @@ impl Housekeeping {
             size: 0,
             since: None,
             slots_before: 0,
+            inherited_slots: log.max_slots_from(position),
             // An earlier run may have ended before it could free what was dead.
             deleted: true,
             next_look: None,
@@ -109,7 +113,7 @@ impl Housekeeping {
             last_batch: None,
             purpose: Purpose::Routine,
             reserve_due: LogPosition(0),
-            position: recovered.snapshot.unwrap_or(LogPosition(0)),
+            position,
             waiting: Vec::new(),
             pinned: Vec::new(),
             wants_checkpoint: false,
@@ -197,7 +201,7 @@ impl Housekeeping {
         let progress = Progress {
             size: self.size,
             grown: log.end().0.saturating_sub(self.position.0),
-            slots: log.written_slots().saturating_sub(self.slots_before),
+            slots: self.inherited_slots + log.written_slots().saturating_sub(self.slots_before),
             since_snapshot,
             since_batch,
             adopted_batches: shard.partitions().adopted().batches,
@@ -218,6 +222,7 @@ impl Housekeeping {
         if is_due || self.purpose == Purpose::Freeing {
             self.since = Some(now);
             self.slots_before = log.written_slots();
+            self.inherited_slots = 0;
             self.begin_snapshot(shard, log, None);
         }
     }

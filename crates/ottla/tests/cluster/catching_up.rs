@@ -1,10 +1,12 @@
 //! A node that starts, and a restore, read the log in few steps and do not wait for the leader to pause.
 
-use crate::cluster::world::Cluster;
-use ottla_broker::host::{ClusterHost, Host};
+use crate::cluster::requests::{create, produce, produced};
+use crate::cluster::world::{Cluster, eventually};
+use ottla_broker::host::{ClusterHost, Host, Snapshots};
 use ottla_bucket::{Client, MemoryBucket};
 use ottla_core::nodes::ReserveObjects;
 use ottla_store::{BucketOptions, Callbacks, Location, Log, MemoryMedium, Options, Restore};
+use ottla_types::Millis;
 use ottla_types::record::ObjectsReserved;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -84,4 +86,26 @@ fn many_takeovers_add_no_requests_in_a_row_to_a_start() {
     // The hook runs twice for each request. Waiting for the last leader's lease takes about 15 of them.
     let requests = in_a_row.load(Relaxed) / 2;
     assert!(requests < 40, "{requests} requests in a row");
+}
+
+#[tokio::test]
+async fn the_slots_of_earlier_leaders_count_towards_the_next_snapshot() {
+    let snapshots = Snapshots { after: Millis(3_600_000), ..Snapshots::every(1 << 30) };
+    let cluster = Cluster { snapshots, ..Cluster::new(&[("ottla.bucket.puts.per.second", "10000")]) };
+    let has_snapshot = || cluster.bucket.with_objects(|all| all.keys().any(|key| key.starts_with("snap")));
+    let first = cluster.node().await;
+    let mut second = cluster.node().await;
+    let mut peer = first.connect().await;
+    create(&mut peer).await;
+    for _ in 0..1500 {
+        produced(&peer.call(&produce(10), 9).await).unwrap();
+    }
+    first.gate.close();
+    cluster.promote(&mut second).await;
+    let mut peer = second.connect().await;
+    assert!(!has_snapshot());
+    for _ in 0..600 {
+        produced(&peer.call(&produce(10), 9).await).unwrap();
+    }
+    eventually(async || has_snapshot()).await;
 }

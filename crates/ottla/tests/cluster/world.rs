@@ -31,6 +31,7 @@ pub(crate) struct Cluster {
     pub(crate) bucket: MemoryBucket,
     pub(crate) settings: Vec<(&'static str, &'static str)>,
     pub(crate) has_wal: bool,
+    pub(crate) snapshots: Snapshots,
 }
 
 /// Holds back the requests of one node to the bucket.
@@ -92,7 +93,12 @@ impl Drop for Node {
 
 impl Cluster {
     pub(crate) fn new(settings: &[(&'static str, &'static str)]) -> Cluster {
-        Cluster { bucket: MemoryBucket::new(1), settings: settings.to_vec(), has_wal: false }
+        Cluster {
+            bucket: MemoryBucket::new(1),
+            settings: settings.to_vec(),
+            has_wal: false,
+            snapshots: Snapshots::every(1 << 20),
+        }
     }
 
     fn settings(&self) -> Settings {
@@ -113,7 +119,7 @@ impl Cluster {
         let bucket = BucketOptions::new(client, NONCE.fetch_add(1 << 32, Relaxed));
         let read_cache = self.settings().io.bucket_read_cache_bytes;
         let log = Options { segment_size: 1 << 20, recent: 0, read_cache, ..Options::disk() };
-        let snapshots = Snapshots::every(1 << 20);
+        let snapshots = self.snapshots;
         let options = HostOptions { settings: self.settings(), log, cluster_id: "A".repeat(22), snapshots };
         let shared = shared_settings(&options.settings, &ClusterKey::new(&[7; 32]).unwrap()).unwrap();
         host::start_on_bucket(bucket, options, shared, SkippedTime::default())
