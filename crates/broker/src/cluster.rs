@@ -119,7 +119,7 @@ impl Membership {
     /// Begins to accept other nodes, if this one leads.
     pub(crate) fn serve(&mut self, context: &Arc<Context>) {
         if let Some(listener) = self.listener.take() {
-            self.tasks.spawn(leader::accept_nodes(listener, Arc::clone(context), self.stop.subscribe()));
+            self.tasks.spawn(leader::accept_nodes(listener, Arc::clone(context), self.stop.clone()));
         }
     }
 

@@ -46,32 +46,25 @@ struct Leader {
     /// this lock, or while the address is in the set, so that they have the order of the changes here.
     sessions: Mutex<BTreeSet<NodeAddress>>,
     refusals: LogLimit,
-    stop: watch::Receiver<bool>,
+    /// A sender, because dropping the last one would wake the connections in a random order, which a simulation could
+    /// not repeat.
+    stop: watch::Sender<bool>,
 }
 
 /// Serves other nodes until `stop` is true, and then waits for their connections to end.
 pub(super) async fn accept_nodes(
     NodeAcceptor { mut socket, monitor, settings }: NodeAcceptor,
     context: Arc<Context>,
-    mut stop: watch::Receiver<bool>,
+    stop: watch::Sender<bool>,
 ) {
     let sessions = Mutex::new(BTreeSet::from([super::node_address(context.advertised())]));
-    let leader = Arc::new(Leader {
-        context,
-        monitor,
-        settings,
-        sessions,
-        refusals: LogLimit::default(),
-        stop: stop.clone(),
-    });
+    let leader =
+        Arc::new(Leader { context, monitor, settings, sessions, refusals: LogLimit::default(), stop });
     let mut connections = JoinSet::new();
     let mut handshakes = VecDeque::<oneshot::Sender<()>>::new();
     connections.spawn(Arc::clone(&leader).expire_absent_replicas());
     for number in FIRST_CONNECTION_NUMBER.. {
-        let accepted = tokio::select! {
-            accepted = socket.accept() => accepted,
-            _ = stop.changed() => break,
-        };
+        let Some(accepted) = leader.until_stop(socket.accept()).await else { break };
         let Ok(stream) = accepted else {
             // The process may have no file descriptor left.
             sleep(Duration::from_millis(100)).await;
@@ -92,10 +85,11 @@ pub(super) async fn accept_nodes(
 impl Leader {
     /// None if the leader stops first.
     async fn until_stop<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let mut stop = self.stop.clone();
+        let mut stop = self.stop.subscribe();
         tokio::select! {
-            result = work => Some(result),
+            biased;
             _ = stop.wait_for(|stops| *stops) => None,
+            result = work => Some(result),
         }
     }
 
@@ -103,6 +97,7 @@ impl Leader {
         let address = socket.peer_addr().ok();
         let opening = in_time(async {
             tokio::select! {
+                biased;
                 stream = self.monitor.key.accept(socket) => stream,
                 _ = evicted => Err(io::Error::other("too many handshakes are in progress")),
             }

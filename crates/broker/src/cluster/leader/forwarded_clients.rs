@@ -37,7 +37,7 @@ impl Leader {
         let reader = RequestReader::new(source, budget, Arc::clone(&limits), FrameBounds::of_requests());
         let peer = info.peer;
         let connection = Connection::new(dispatch, limits, info, reader, ResponseWriter::new(sink));
-        let reason = connection.serve(self.stop.clone()).await;
+        let reason = connection.serve(self.stop.subscribe()).await;
         if let CloseReason::Refused(why) = reason
             && let Some(suppressed) = self.refusals.admit(Instant::now().into_std())
         {
