@@ -224,7 +224,10 @@ impl Epoch {
     /// The slots of this epoch from the start of `unread` on. The log is durable up to its end.
     pub(crate) fn slots_from(&self, unread: Range<u64>, recent: &RecentGroups) -> Vec<NextSlot> {
         let has_wal = self.client.bucket.has_wal();
-        let mut room = if has_wal { MAX_SENT_BYTES } else { 0 };
+        // A replica files the contents under the epoch that it has reached. If a leader restarts at the same address,
+        // that may be an earlier one, until the replica has read this epoch's first slot from the WAL.
+        let is_in_epoch = unread.start > self.first.position;
+        let mut room = if has_wal && is_in_epoch { MAX_SENT_BYTES } else { 0 };
         let index = self.index.lock();
         let slots = index.range(unread.start.max(self.first.position)..).map(|(start, object)| {
             let is_sent = room > 0 && *start < unread.end;

@@ -255,6 +255,22 @@ fn c_41_a_replica_misses_the_slots_that_it_has_only_heard_of() {
 }
 
 #[test]
+fn c_41_a_replica_that_hears_of_a_new_epoch_before_it_has_read_the_seal_misses_nothing() {
+    let bucket = MemoryBucket::new(1);
+    let database = MemoryDatabase::new(1);
+    let (mut log, _) = open(process(&bucket, &database)).unwrap();
+    let mut follower = follower_of(&mut log, process(&bucket, &database));
+    let first_epoch = follower.epoch();
+    let (mut successor, _) = open(process(&bucket, &database)).unwrap();
+    write(&mut successor, &[small(1)]);
+    follower.set_next_slots(successor.reader().slots_from(follower.end()));
+    while !follower.has_reached(successor.durable()) {
+        assert_eq!(follower.read_next(&mut drop).unwrap(), FollowStep::Advanced);
+    }
+    assert!(follower.epoch() > first_epoch);
+}
+
+#[test]
 fn c_17_a_leader_with_an_open_session_may_be_silent_for_longer() {
     use FollowStep::{AtEnd, Claimed};
     for (has_session, silent_millis, expected) in
