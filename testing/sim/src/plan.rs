@@ -32,7 +32,7 @@ pub(crate) struct Plan {
     rebalance_delay: u64,
     pub(crate) cleaner: Cleaner,
     /// Batches that the tail may hold: rewriting begins at half.
-    tail_batches: u64,
+    pub(crate) tail_batches: u64,
     /// Runs before small ones are merged.
     runs: u64,
     /// Milliseconds that a part may span.
