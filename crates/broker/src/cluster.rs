@@ -4,6 +4,7 @@
 //! leader appends a record when a session begins or ends.
 //! [`crate::peers::requests`] lists the requests, and docs/internals/bucket.md explains the whole.
 
+mod announcements;
 mod health;
 mod jobs;
 mod leader;
@@ -15,6 +16,7 @@ mod reports;
 mod settings;
 mod vetting;
 
+pub use announcements::HeardAnnouncements;
 pub use settings::shared_settings;
 
 use crate::context::{Context, Role};
@@ -52,6 +54,8 @@ pub struct NodeOptions {
     pub settings: Settings,
     /// Receives the status of the node. Its owner ends the role when the node yields.
     pub health: NodeHealth,
+    /// The same value for every role of the process.
+    pub heard: HeardAnnouncements,
 }
 
 /// A node that the log names as live. Dropping it closes its connections to other nodes.
@@ -92,7 +96,7 @@ impl Membership {
         options: NodeOptions,
         socket: impl Into<PeerListener>,
     ) -> io::Result<Membership> {
-        let NodeOptions { key, zone, listeners, internal, settings, health } = options;
+        let NodeOptions { key, zone, listeners, internal, settings, health, heard } = options;
         let max_level = settings.cluster_level_max;
         let shared = shared_settings(&settings, &key).map_err(io::Error::other)?;
         let listeners =
@@ -105,8 +109,9 @@ impl Membership {
         let joining =
             Entrant { monitor, socket: socket.into(), registration, settings, shared, health, endless_tasks };
         if host.replica().is_some() {
-            joining.join_as_replica().await
+            joining.join_as_replica(heard).await
         } else {
+            heard.recall_to(host);
             joining.join_as_leader().await
         }
     }
@@ -160,7 +165,7 @@ impl Entrant {
         Ok(Membership { node_id, role: Role::Leader(uploads), health, listener, tasks, endless_tasks, stop })
     }
 
-    async fn join_as_replica(self) -> io::Result<Membership> {
+    async fn join_as_replica(self, heard: HeardAnnouncements) -> io::Result<Membership> {
         let Entrant { monitor, socket, registration, settings, shared, health, mut endless_tasks } = self;
         let Monitor { host, reader, key, .. } = &*monitor;
         let replica = Arc::clone(host.replica().ok_or(io::ErrorKind::Unsupported)?);
@@ -179,6 +184,7 @@ impl Entrant {
                 monitor: &monitor,
                 registration,
                 settings: shared,
+                heard,
                 admission,
             };
             let never = tokio::select! {

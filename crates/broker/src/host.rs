@@ -84,6 +84,7 @@ use leader::Leader;
 use ottla_core::config::ThreadPlan;
 use ottla_core::maintenance::JobId;
 use ottla_core::partitions::{Produce, ProduceReply};
+use ottla_core::transactions::TransactionCommand;
 use ottla_core::{Command, Shard};
 use ottla_sync::Mutex;
 use ottla_types::{LogPosition, Millis};
@@ -140,6 +141,8 @@ enum ReadScope {
 /// Everything that reaches the state machine.
 enum Message {
     Submit(Box<dyn Submission>, TraceNotes),
+    /// A command without a reply.
+    Notify(Box<TransactionCommand>),
     Produce(Box<ProduceSubmission>),
     Read(ReadScope, ReadShard, TraceNotes),
     Peek(PeekShard),
@@ -226,6 +229,11 @@ impl Host {
     pub(crate) fn submit_detached(&self, command: impl Command) {
         let (caller, _) = oneshot::channel();
         let _ = self.send(Message::Submit(Box::new(Submitted { command, caller }), None));
+    }
+
+    /// Submits a command that has no reply, and therefore starts no write by itself. A host that is gone ignores it.
+    pub(crate) fn notify(&self, command: TransactionCommand) {
+        let _ = self.send(Message::Notify(Box::new(command)));
     }
 
     /// Submits a Produce to the core. Unlike [`Host::submit`], it waits for room in the tail of the log, and fails with

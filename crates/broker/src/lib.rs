@@ -24,7 +24,7 @@ mod session;
 mod work;
 
 pub use api::{LocalRequestError, answer_locally, served_versions};
-pub use cluster::{Membership, NodeOptions, shared_settings};
+pub use cluster::{HeardAnnouncements, Membership, NodeOptions, shared_settings};
 pub use context::faults::{Fault, FaultAction, Faults};
 pub use context::findings::Diagnosis;
 pub use context::{Context, ContextOptions, Memory, Placement};

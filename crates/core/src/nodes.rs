@@ -42,8 +42,10 @@ pub const HISTORY_LEVEL: i16 = 5;
 pub const CONTRACTS_LEVEL: i16 = 6;
 /// The level from which the log holds permits for early acknowledgements.
 pub const EARLY_ACKS_LEVEL: i16 = 7;
+/// The level from which the leader announces transactions to replicas, and permits hold their tags.
+pub const ANNOUNCEMENTS_LEVEL: i16 = 8;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = EARLY_ACKS_LEVEL;
+pub const MAX_LEVEL: i16 = ANNOUNCEMENTS_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

@@ -12,8 +12,8 @@ mod transaction;
 
 pub use command::{
     AbortTransaction, AbortTransactionReply, AddOffsetsToTxn, AddOffsetsToTxnReply, AddPartitionsToTxn,
-    AddPartitionsToTxnReply, EndError, EndTxn, EndTxnReply, InitError, InitProducerId, InitProducerIdReply,
-    NotOpen, TransactionCheck, TransactionClaim, TransactionCommand, TransactionError,
+    AddPartitionsToTxnReply, Announcement, EndError, EndTxn, EndTxnReply, InitError, InitProducerId,
+    InitProducerIdReply, NotOpen, TransactionCheck, TransactionClaim, TransactionCommand, TransactionError,
 };
 pub use filter::TransactionFilter;
 pub(crate) use permits::Treatment;
@@ -164,6 +164,10 @@ impl Transactions {
                 out.reply(ticket, reply);
             }
             TransactionCommand::WithdrawPermits => self.withdraw_permits(out),
+            TransactionCommand::Announced { announcement, is_complete } => {
+                self.note_announced(&announcement, is_complete);
+            }
+            TransactionCommand::Recalled(announcement) => self.resolve_doubt(&announcement, out),
             TransactionCommand::AbortTransaction(command, ticket) => {
                 let reply = self.abort_transaction(now, &command, others.markers, out);
                 out.reply(ticket, reply);

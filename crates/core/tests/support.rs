@@ -94,7 +94,9 @@ impl Tickets {
                 TransactionCommand::AddOffsetsToTxn(_, ticket) => note!(ticket, Answer::AddOffsetsToTxn),
                 TransactionCommand::EndTxn(_, ticket) => note!(ticket, Answer::EndTxn),
                 TransactionCommand::AbortTransaction(_, ticket) => note!(ticket, Answer::AbortTransaction),
-                TransactionCommand::WithdrawPermits => {}
+                TransactionCommand::WithdrawPermits
+                | TransactionCommand::Announced { .. }
+                | TransactionCommand::Recalled(_) => {}
             },
             Input::Groups(command) => match command {
                 GroupCommand::JoinGroup(_, ticket) => note!(ticket, Answer::JoinGroup),

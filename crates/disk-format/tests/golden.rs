@@ -573,6 +573,9 @@ fn records() -> Vec<LogRecord> {
         transactions(),
         vec![LogRecord::TimeMarked(TimeMarked { at: Millis(9) })],
         vec![PermitChanged { transactional_id: "pipeline-1".to_owned(), permit: Permit::AllSteps }.into()],
+        vec![
+            PermitChanged { transactional_id: "pipeline-1".to_owned(), permit: Permit::Announced(7) }.into(),
+        ],
         deletions(),
         groups(),
         offsets(),

@@ -76,7 +76,7 @@ impl Broker {
     ) -> Result<Broker, StartError> {
         loop {
             let RoleStart { host, sockets, connections } = start;
-            let node = Node::start(&config, &sockets, host, &faults, &environment.health)?;
+            let node = Node::start(&config, &sockets, host, &faults, &environment)?;
             if let Some(server) = &node.server {
                 server.adopt(connections);
                 let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());

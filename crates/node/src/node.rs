@@ -3,7 +3,7 @@
 use crate::config::{BadConfig, Config};
 use crate::error::StartError;
 use crate::sockets::{HttpSockets, Sockets};
-use crate::storage::{NodeHost, storage_name};
+use crate::storage::{Environment, NodeHost, storage_name};
 use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
 use ottla_broker::{
     AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, KeptConnections, Limits, Membership,
@@ -67,7 +67,7 @@ impl Node {
         sockets: &Sockets,
         host: NodeHost,
         faults: &Faults,
-        health: &NodeHealth,
+        environment: &Environment,
     ) -> Result<Node, StartError> {
         let (mut node, log) = match host {
             NodeHost::Single(running) => Node::new(running, HostThread::Timers, None),
@@ -78,14 +78,14 @@ impl Node {
                 Node::new(running, HostThread::Follower, Some(key))
             }
         }?;
-        node.health = health.clone();
+        node.health = environment.health.clone();
         let host = log.host.clone();
         let mut failure = node.failure.clone();
         let served = node.block_on(async {
             tokio::select! {
                 biased;
                 _ = failure.wait_for(Option::is_some), if node.key.is_some() => None,
-                served = serve(config, log, sockets, node.key.clone(), faults, health) => Some(served),
+                served = serve(config, log, sockets, node.key.clone(), faults, environment) => Some(served),
             }
         });
         node.server = match served {
@@ -305,21 +305,18 @@ async fn serve(
     sockets: &Sockets,
     key: Option<ClusterKey>,
     faults: &Faults,
-    health: &NodeHealth,
+    environment: &Environment,
 ) -> Result<Server, StartError> {
     let settings = config.settings()?;
-    let membership =
-        match key {
-            Some(key) => Some(join(config, &log, sockets, key, health.clone()).await.map_err(|error| {
-                match error.kind() {
-                    io::ErrorKind::InvalidInput => {
-                        BadConfig::new(storage_name(config), error.to_string()).into()
-                    }
-                    _ => server_error(error),
-                }
-            })?),
-            None => None,
-        };
+    let membership = match key {
+        Some(key) => {
+            Some(join(config, &log, sockets, key, environment).await.map_err(|error| match error.kind() {
+                io::ErrorKind::InvalidInput => BadConfig::new(storage_name(config), error.to_string()).into(),
+                _ => server_error(error),
+            })?)
+        }
+        None => None,
+    };
     restore_stores(&log.host, &settings, sockets).await?;
     let advertised = sockets.kafka.first().map(|(_, served)| served.advertised().clone());
     let advertised = advertised.unwrap_or_else(|| AdvertisedAddress { host: String::new(), port: 0 });
@@ -363,7 +360,7 @@ async fn join(
     log: &OpenLog,
     sockets: &Sockets,
     key: ClusterKey,
-    health: NodeHealth,
+    environment: &Environment,
 ) -> io::Result<Membership> {
     let (socket, internal) = sockets.internal.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?;
     let mut closers = JoinSet::new();
@@ -377,7 +374,15 @@ async fn join(
     let listeners = sockets.kafka.iter().map(|(_, served)| served.clone()).collect();
     let settings = config.settings().map_err(io::Error::other)?;
     let zone = settings.rack().map(str::to_owned);
-    let options = NodeOptions { key, zone, listeners, internal: internal.clone(), settings, health };
+    let options = NodeOptions {
+        key,
+        zone,
+        listeners,
+        internal: internal.clone(),
+        settings,
+        health: environment.health.clone(),
+        heard: environment.heard.clone(),
+    };
     let membership = Membership::join(&log.host, &log.reader, options, register(socket)?).await;
     closers.shutdown().await;
     membership

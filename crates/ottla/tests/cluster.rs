@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod administration;
+mod announcements;
 mod backlog;
 mod catching_up;
 mod commits;

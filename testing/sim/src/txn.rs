@@ -311,6 +311,12 @@ impl Producer {
             ErrorCode::NONE => {}
             ErrorCode::TRANSACTION_ABORTABLE if commit && self.second => return Err(self.lose_steps()),
             ErrorCode::UNKNOWN_PRODUCER_ID if commit && !self.second => return Err(self.lose_steps()),
+            ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH
+                if commit && self.may_be_in_doubt() =>
+            {
+                count(&self.client.world.figures.fenced);
+                return Err(Trouble::Over { doubt: settled.doubt });
+            }
             // Nothing of it may have reached the broker: then there is nothing to abort.
             ErrorCode::INVALID_TXN_STATE if !commit && !self.second => {}
             code => return Err(self.trouble(code, settled.doubt, "EndTxn")),

@@ -1,6 +1,7 @@
 //! AddPartitionsToTxn 0-5: adds partitions to a transaction (T-80 to T-87). Versions 4 and 5 are for brokers: several
 //! transactions, and verification without adding.
 
+use super::common::announcement::announce_if_first;
 use super::common::authorization::{
     CLUSTER_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict,
 };
@@ -175,6 +176,7 @@ async fn add(
         check,
     };
     let submitted = Instant::now();
+    announce_if_first(ctx, &claim).await;
     let results = ctx.host.submit(AddPartitionsToTxn { claim, partitions }).await?;
     diagnosis::step_answered(ctx, &transaction.transactional_id, submitted);
     let judge = |(result, (topic, partition)): (Result<(), Rejection<TransactionError>>, &(Text, i32))| {

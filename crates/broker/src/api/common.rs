@@ -2,6 +2,7 @@
 
 pub(super) mod acknowledgements;
 pub(super) mod acl_rows;
+pub(super) mod announcement;
 pub(super) mod authorization;
 pub(super) mod committed_rows;
 pub(super) mod config_rows;

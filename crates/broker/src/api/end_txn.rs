@@ -4,22 +4,26 @@ use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
 use super::common::diagnosis;
 use super::common::subject::TransactionalId;
 use crate::context::Context;
+use crate::host::HostError;
 use crate::peers::client_library::{is_streams_producer, recovers_from_lost_steps};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
-use ottla_core::transactions::EndError;
-use ottla_core::transactions::EndTxn;
+use ottla_core::transactions::{EndError, EndTxn, EndTxnReply};
 use ottla_doctor::{Ending, InputPosition, ProducerKey};
 use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{EndTxnRequest, EndTxnResponse};
 use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 /// A fenced Streams thread leaves its group and joins as a new member. It skips the LeaveGroup request if its consumer
 /// has not found the coordinator since the crash, and then waits 45 s for its own old session to expire. This delay
 /// is well above the consumer's longest reconnect backoff, which is one second by default.
 const STREAMS_FENCING_DELAY: Duration = Duration::from_secs(2);
+/// How long a commit waits for a replica that can resolve its doubt (T-307). Replicas usually rejoin within a second.
+const DOUBT_TIMEOUT: Duration = Duration::from_secs(10);
+const DOUBT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Needs WRITE on the transactional id (S-331).
 pub(crate) fn authorize(
@@ -40,7 +44,7 @@ pub(crate) async fn answer(
     request: EndTxnRequest,
     version: i16,
 ) -> Result<EndTxnResponse, super::AnswerError> {
-    let end = EndTxn {
+    let end = || EndTxn {
         transactional_id: String::from(&request.transactional_id),
         producer_id: ProducerId(request.producer_id),
         producer_epoch: ProducerEpoch(request.producer_epoch),
@@ -49,7 +53,10 @@ pub(crate) async fn answer(
         wants_early_acks: ctx.host.settings().early_acks.selects(&request.transactional_id)
             && (version >= 5 || recovers_from_lost_steps(session.software())),
     };
-    let result = ctx.host.submit(end).await?;
+    let mut result = ctx.host.submit(end()).await?;
+    if is_in_doubt(&result) {
+        result = Box::pin(repeat_while_in_doubt(ctx, end())).await?;
+    }
     if result.is_ok() && !request.committed {
         // The log has reported the end, and does not know its cause.
         let settings = ctx.host.settings();
@@ -68,12 +75,12 @@ pub(crate) async fn answer(
             let code = code(refusal.error, version, session);
             ctx.refused(TransactionalId(&request.transactional_id), code, &refusal);
             let producer = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
-            if refusal.error == EndError::StepsLost {
+            if matches!(refusal.error, EndError::StepsLost | EndError::InDoubt) {
                 ctx.metrics().refused_commits.add(1);
                 let refused = diagnosis::request(ctx, session, &request.transactional_id, producer);
                 ctx.host.settings().observe(|observer| observer.lost_steps(&refused));
                 if is_streams_producer(&session.client_id) {
-                    tokio::time::sleep(STREAMS_FENCING_DELAY).await;
+                    sleep(STREAMS_FENCING_DELAY).await;
                 }
             } else {
                 diagnosis::refusal(ctx, session, &request.transactional_id, producer, code);
@@ -83,6 +90,28 @@ pub(crate) async fn answer(
     })
 }
 
+fn is_in_doubt(reply: &EndTxnReply) -> bool {
+    reply.as_ref().is_err_and(|refusal| refusal.error == EndError::InDoubt)
+}
+
+async fn repeat_while_in_doubt(ctx: &Context, commit: EndTxn) -> Result<EndTxnReply, HostError> {
+    let deadline = Instant::now() + DOUBT_TIMEOUT;
+    loop {
+        sleep(DOUBT_POLL_INTERVAL).await;
+        let reply = ctx.host.submit(commit.clone()).await?;
+        if !is_in_doubt(&reply) {
+            return Ok(reply);
+        }
+        if Instant::now() >= deadline {
+            tracing::warn!(
+                commit.transactional_id,
+                "several nodes crashed, and none knows whether this commit is a retry; the producer must restart"
+            );
+            return Ok(reply);
+        }
+    }
+}
+
 fn code(error: EndError, version: i16, session: &Session) -> ErrorCode {
     match error {
         EndError::NoId => ErrorCode::INVALID_REQUEST,
@@ -90,6 +119,8 @@ fn code(error: EndError, version: i16, session: &Session) -> ErrorCode {
         EndError::Fenced if version <= 1 => ErrorCode::INVALID_PRODUCER_EPOCH,
         EndError::Fenced => ErrorCode::PRODUCER_FENCED,
         EndError::InvalidState => ErrorCode::INVALID_TXN_STATE,
+        // Only a fatal error leaves the outcome open. The next producer continues from the committed offsets.
+        EndError::InDoubt => code(EndError::Fenced, version, session),
         // Kafka Streams shuts down after an abortable error in a commit, but replaces a producer that is fenced.
         EndError::StepsLost if is_streams_producer(&session.client_id) => {
             code(EndError::Fenced, version, session)

@@ -5,7 +5,7 @@ mod read_index;
 mod sessions;
 
 use super::monitor::Monitor;
-use super::{jobs, objects, reports, vetting};
+use super::{announcements, jobs, objects, reports, vetting};
 use crate::context::{Context, findings};
 use crate::observe::log_limit::LogLimit;
 use crate::peers::network::{PeerListener, PeerSocket};
@@ -124,6 +124,10 @@ impl Leader {
             ApiKey::ENVELOPE if purpose.as_deref() == Some(jobs::PURPOSE) => {
                 self.until_stop(jobs::serve(host, stream, request)).await.and_then(Result::err)
             }
+            ApiKey::ENVELOPE if purpose.as_deref() == Some(announcements::PURPOSE) => self
+                .until_stop(announcements::serve(&self.context, stream, request))
+                .await
+                .and_then(Result::err),
             ApiKey::ENVELOPE if purpose.as_deref() == Some(registry::PURPOSE) => {
                 let registry = Registry::new(&self.context);
                 self.until_stop(registry.serve_replica(stream, request)).await.and_then(Result::err)

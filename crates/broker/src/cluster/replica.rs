@@ -10,14 +10,14 @@
 use super::health::Event;
 use super::jobs::Worker;
 use super::monitor::Monitor;
-use super::{objects, settings, vetting};
+use super::{HeardAnnouncements, objects, settings, vetting};
 use crate::api::LEVEL_FEATURE;
 use crate::host::Replica;
 use crate::observe::node_health::{FaultKind, NodeFault};
 use crate::peers::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, in_time};
-use ottla_core::nodes::{DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode};
+use ottla_core::nodes::{ANNOUNCEMENTS_LEVEL, DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
 use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::messages::BrokerRegistrationRequest;
@@ -49,6 +49,7 @@ pub(super) struct Session<'a> {
     pub(super) monitor: &'a Monitor,
     pub(super) registration: RegisterNode,
     pub(super) settings: SharedSettings,
+    pub(super) heard: HeardAnnouncements,
     pub(super) admission: watch::Sender<Admission>,
 }
 
@@ -116,8 +117,12 @@ impl Session<'_> {
             biased;
             result = follow => result,
             result = ask_for_read_indexes(replica, indexes) => result,
-            never = repeat(worker, || objects::keep_numbers(route, leader)) => match never {},
-            never = repeat(worker, || worker.take_jobs(key, leader)) => match never {},
+            never = repeat(worker, DATA_OBJECTS_LEVEL, || objects::keep_numbers(route, leader)) => match never {},
+            never = repeat(worker, DATA_OBJECTS_LEVEL, || worker.take_jobs(key, leader)) => match never {},
+            // A write to a WAL takes no longer than an announcement.
+            never = repeat(worker, ANNOUNCEMENTS_LEVEL, || self.heard.listen(key, leader)), if !monitor.has_wal() => {
+                match never {}
+            }
         }
     }
 
@@ -155,13 +160,14 @@ impl Session<'_> {
     }
 }
 
-/// Keeps a connection open that needs [`DATA_OBJECTS_LEVEL`]. The session does not depend on it.
+/// Keeps a connection open that needs a cluster level. The session does not depend on it.
 async fn repeat<F: Future<Output = io::Result<Infallible>>>(
     worker: &Worker,
+    level: i16,
     connection: impl Fn() -> F,
 ) -> Infallible {
     loop {
-        if worker.host.settings().level() >= DATA_OBJECTS_LEVEL {
+        if worker.host.settings().level() >= level {
             let Err(error) = connection().await;
             tracing::debug!(%error, "a connection to the leader was closed");
         }

@@ -264,6 +264,7 @@ impl Machine {
                     self.settings.early_acks.note_level(&self.shard);
                 }
             }
+            Message::Notify(command) => self.step(now, Input::Transactions(*command)),
             Message::Produce(submission) => self.produce(now, submission),
             Message::Read(scope, look, traced) => self.read(now, scope, look, traced),
             Message::Peek(look) => look(&self.shard, now, &mut self.shard.watchers()),

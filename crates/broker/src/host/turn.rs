@@ -91,7 +91,7 @@ impl Machine {
     /// A command waits if the log is not ready for it, or an earlier command waits. False when it is time to end.
     fn handle_or_defer(&mut self, now: Millis, message: Message) -> bool {
         let bytes = match &message {
-            Message::Submit(..) => 0,
+            Message::Submit(..) | Message::Notify(_) => 0,
             Message::Produce(submission) => tail_growth(&submission.produce).bytes,
             _ => return self.handle(now, message),
         };

@@ -8,12 +8,13 @@
 //! | Envelope from `NODE:LISTENER` | the frames of one client | requests that only the leader can answer |
 //! | Envelope from `objects` | the same | the numbers of the replica's data objects |
 //! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
+//! | Envelope from `announcements` | the same | the transactions that begin with an early acknowledgement |
 //! | Envelope from `registry` | nothing | one change of the schema registry |
 //! | Envelope from `findings` | nothing | the findings of a replica, and those of the cluster in return |
 //! | Envelope from `health` | nothing | the reports of two nodes about their health |
 //! | Envelope from `vetting` | nothing | the checks before a node first joins |
 //!
-//! The last six carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have
+//! The last seven carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have
 //! another meaning than in Kafka.
 
 use super::network::{ClusterKey, PeerStream};

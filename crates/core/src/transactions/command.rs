@@ -21,6 +21,26 @@ pub enum TransactionCommand {
     AbortTransaction(AbortTransaction, Ticket<AbortTransactionReply>),
     /// The leader is about to stop: its successor need not abort anything (T-304). There is no reply.
     WithdrawPermits,
+    /// Replicas have heard that a producer begins a transaction (T-306). There is no reply.
+    Announced {
+        /// What they have heard.
+        announcement: Announcement,
+        /// They include every replica that heard of the previous transaction.
+        is_complete: bool,
+    },
+    /// A node recalls the last announcement that it has heard for an id (T-307). There is no reply.
+    Recalled(Announcement),
+}
+
+/// Says that a producer of transaction version 1 begins a transaction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Announcement {
+    /// The producer's id.
+    pub transactional_id: String,
+    /// The tag of its last committed transaction, if that was announced.
+    pub previous: Option<u64>,
+    /// A random number that identifies the new transaction.
+    pub tag: u64,
 }
 
 /// Asks for a producer id, or for the next epoch of a transactional id.
@@ -175,6 +195,8 @@ pub enum EndError {
     InvalidState,
     /// The transaction cannot commit, because a crash may have lost steps that were acknowledged early (T-302).
     StepsLost,
+    /// After a crash, no node has said whether this is a retry or the commit of a lost transaction (T-307).
+    InDoubt,
 }
 
 words! { TransactionError:
@@ -198,5 +220,6 @@ words! { EndError:
     EndError::UnknownProducer => "the transactional id does not belong to this producer",
     EndError::Fenced => "fenced",
     EndError::InvalidState => "invalid in this state",
+    EndError::InDoubt => "several nodes crashed, and none knows whether this commit is a retry: restart the producer",
     EndError::StepsLost => "the leader crashed while it was acknowledging this producer's steps early: abort and retry",
 }

@@ -26,9 +26,13 @@ impl Transactions {
         if self.permits.may_have_lost_steps(known)
             && known.is_current(command.producer_id, command.producer_epoch)
         {
+            if command.commit && self.permits.is_in_doubt(known) {
+                return Err(Rejection::by("T-307", EndError::InDoubt, Facts::None));
+            }
             if command.commit {
                 return Err(Rejection::by("T-302", EndError::StepsLost, Facts::None));
             }
+            self.permits.revoke_if_in_doubt(known, out);
             // The log may have nothing of the transaction that the producer aborts.
             if !command.bump && !known.is_ongoing() {
                 return Ok((known.state.producer_id, known.state.epoch));

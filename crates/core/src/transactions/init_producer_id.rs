@@ -64,6 +64,9 @@ impl Transactions {
                 }
             },
         };
+        if let Some(known) = known {
+            self.permits.revoke_if_in_doubt(known, out);
+        }
         // The id may pass to a program that cannot repeat a transaction.
         self.permits.disqualify(transactional_id, out);
         let owner = (state.producer_id, state.epoch);

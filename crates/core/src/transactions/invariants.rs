@@ -60,9 +60,11 @@ impl Transactions {
                 let known = self.table.get(&changed.transactional_id);
                 debug_check!(known.is_some(), "an unknown id gets a permit");
                 let is_lost = known.is_some_and(|known| self.permits.may_have_lost_steps(known));
+                let is_cleared = changed.permit == Permit::None
+                    && known.is_some_and(|known| self.permits.is_in_doubt(known));
                 debug_check_eq!(
                     changed.permit == Permit::Revoked,
-                    is_lost,
+                    is_lost && !is_cleared,
                     "only a new epoch ends a loss (T-302)"
                 );
             }

@@ -1,8 +1,8 @@
-//! Permits for early acknowledgements (T-300 to T-305).
+//! Permits for early acknowledgements (T-300 to T-307).
 //!
 //! ```text
 //!            a commit with offsets, or a later step
-//!     None ─────────────────────────────────────────▶ granted: AllSteps | AfterFirstStep
+//!     None ─────────────────────────────────────────▶ granted: AllSteps | AfterFirstStep | Announced
 //!     ▲  ▲                                              │  │
 //!     │  └── quiet; a commit without offsets; ──────────┘  │ another leader finds it, and a step may be lost
 //!     │      InitProducerId; a clean stop                  ▼
@@ -12,11 +12,15 @@
 //! Withdrawing a permit is always safe: when that record is durable, so is every step before it.
 //!
 //! At transaction version 1, the commits of consecutive transactions are identical requests. If a whole transaction
-//! could be lost, its commit would look like a retry of the previous one. So there the first step always waits.
+//! could be lost, its commit would look like a retry of the previous one. So there the first step waits, either
+//! for the log or for [`announcements`].
+
+mod announcements;
 
 use super::{EndTxn, MarkerContext, Transaction, Transactions};
 use crate::effect::Effects;
-use ottla_types::record::{Permit, PermitChanged, TransactionState};
+use announcements::Announced;
+use ottla_types::record::{Permit, PermitChanged, TransactionState, TransactionStatus};
 use ottla_types::{LogPosition, Millis, ProducerEpoch, ProducerId, debug_check};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,6 +63,14 @@ struct Holder {
     needed: LogPosition,
     /// Since the last sweep.
     is_used: bool,
+    /// What replicas have heard of the transaction that is open, or about to begin.
+    announced: Option<Announced>,
+}
+
+impl Holder {
+    fn covers_first_step(&self) -> bool {
+        self.permit == Permit::AllSteps || self.announced.is_some_and(|announced| announced.is_complete)
+    }
 }
 
 fn change(transactional_id: &str, permit: Permit) -> PermitChanged {
@@ -75,22 +87,26 @@ impl Permits {
         if *permit == Permit::None {
             return;
         }
-        let is_own = self.earned.get(transactional_id) == Some(permit);
+        let is_own = permit.is_granted() && self.earned.contains_key(transactional_id);
         if !is_own {
             self.inherited.insert(transactional_id.clone());
         }
-        self.holders
-            .insert(transactional_id.clone(), Holder { permit: *permit, is_own, needed: at, is_used: true });
+        let holder = Holder { permit: *permit, is_own, needed: at, is_used: true, announced: None };
+        self.holders.insert(transactional_id.clone(), holder);
     }
 
     /// Takes a record that replaces the state of an id.
     pub(super) fn apply_state(&mut self, at: LogPosition, old: &TransactionState, new: &TransactionState) {
         let Some(holder) = self.holders.get_mut(&new.transactional_id) else { return };
         let has_new_epoch = (old.producer_id, old.epoch) != (new.producer_id, new.epoch);
-        match holder.permit {
-            Permit::AfterFirstStep => holder.needed = at,
-            Permit::Revoked if has_new_epoch => self.remove(&new.transactional_id),
-            Permit::None | Permit::AllSteps | Permit::Revoked => {}
+        if new.status != TransactionStatus::Ongoing {
+            holder.announced = None;
+        }
+        if !holder.covers_first_step() {
+            holder.needed = at;
+        }
+        if holder.permit == Permit::Revoked && has_new_epoch {
+            self.remove(&new.transactional_id);
         }
     }
 
@@ -118,6 +134,7 @@ impl Permits {
         let holder = self.holders.get(&transaction.state.transactional_id);
         holder.filter(|holder| !holder.is_own).is_some_and(|holder| match holder.permit {
             Permit::AllSteps | Permit::Revoked => true,
+            Permit::Announced(_) => true,
             Permit::AfterFirstStep => transaction.is_ongoing(),
             Permit::None => false,
         })
@@ -126,6 +143,9 @@ impl Permits {
     /// Revokes or withdraws the permit of an earlier leader. This must precede any other change of the transaction,
     /// which would hide whether it was open at the crash.
     pub(super) fn end_inherited(&self, transaction: &Transaction, out: &mut Effects) {
+        if self.is_in_doubt(transaction) {
+            return;
+        }
         let id = &transaction.state.transactional_id;
         if self.holders.get(id).is_some_and(|holder| !holder.is_own && holder.permit.is_granted()) {
             out.append(change(
@@ -146,7 +166,10 @@ impl Permits {
         }
         let permit = if end.bump { Permit::AllSteps } else { Permit::AfterFirstStep };
         self.earned.insert(id.clone(), permit);
-        if self.holders.get(id).is_none_or(|holder| holder.permit != permit) {
+        let holder = self.holders.get(id);
+        let announced = holder.and_then(|holder| holder.announced).filter(|_| !end.bump);
+        let permit = announced.map_or(permit, |announced| Permit::Announced(announced.tag));
+        if holder.is_none_or(|holder| holder.permit != permit) {
             self.grant(now, id, permit, out);
         }
     }
@@ -224,6 +247,7 @@ impl Transactions {
         };
         let permits = &mut self.permits;
         permits.end_inherited(known, out);
+        permits.revoke_if_in_doubt(known, out);
         if permits.may_have_lost_steps(known) {
             return Treatment::Discarded;
         }
@@ -234,7 +258,7 @@ impl Transactions {
             return Treatment::Ordinary;
         };
         holder.is_used = true;
-        let covers_step = holder.permit == Permit::AllSteps || known.is_ongoing();
+        let covers_step = holder.covers_first_step() || known.is_ongoing();
         let is_durable = holder.needed.0 < permits.durable;
         if holder.is_own && covers_step && is_durable { Treatment::Early } else { Treatment::Ordinary }
     }

@@ -4,7 +4,9 @@ use super::world::{Owner, World, at, batch, kind, plain, producing, staging};
 use crate::support::{Answer, input};
 use ottla_core::Input;
 use ottla_core::config::Settings;
-use ottla_core::transactions::{EndError, EndTxn, TransactionCheck, TransactionCommand};
+use ottla_core::transactions::{
+    Announcement, EndError, EndTxn, TransactionCheck, TransactionClaim, TransactionCommand,
+};
 use ottla_types::record::Permit;
 
 const ID: &str = "billing";
@@ -64,6 +66,38 @@ impl Pipeline {
             self.owner = self.world.init(ID, Some(self.owner)).unwrap();
             self.sequence = 0;
         }
+    }
+
+    fn announce(&mut self, tag: u64, is_complete: bool) -> Announcement {
+        let claim = TransactionClaim {
+            transactional_id: ID.to_owned(),
+            producer_id: self.owner.0,
+            producer_epoch: self.owner.1,
+            check: TransactionCheck::Add,
+        };
+        let announcement = self.world.shard.transactions().announcement_for(&claim, tag).unwrap();
+        let command = TransactionCommand::Announced { announcement: announcement.clone(), is_complete };
+        self.world.step(Input::Transactions(command));
+        announcement
+    }
+
+    /// The leader has crashed after two announced commits, and has lost all of a third transaction.
+    fn in_doubt() -> (Pipeline, [Announcement; 3]) {
+        let mut pipeline = Pipeline::new(false);
+        let mut before = 0;
+        let announcements = [1, 2, 3].map(|tag| {
+            before = pipeline.world.log.len();
+            let announcement = pipeline.announce(tag, true);
+            pipeline.steps();
+            pipeline.end(true).unwrap();
+            announcement
+        });
+        pipeline.world.log.truncate(before);
+        pipeline.world.restart();
+        pipeline.world.pass(0);
+        pipeline.world.restart_from_snapshot();
+        assert_eq!(pipeline.end(true), Err(EndError::InDoubt));
+        (pipeline, announcements)
     }
 
     fn permit(&self) -> Permit {
@@ -212,4 +246,50 @@ fn t_301_t_304_a_renewed_permit_counts_once_it_is_durable() {
     world.sync();
     world.write_in(ID, owner, at(1, 0), 2).unwrap();
     assert!(world.was_early);
+}
+
+#[test]
+fn t_306_the_first_step_is_early_if_all_who_heard_of_the_previous_transaction_have_heard_of_this_one() {
+    let mut pipeline = Pipeline::new(false);
+    for (tag, is_complete, is_early) in
+        [(1, true, false), (2, true, true), (3, false, false), (4, true, true)]
+    {
+        pipeline.announce(tag, is_complete);
+        assert_eq!(pipeline.steps(), [is_early, true, true]);
+        pipeline.end(true).unwrap();
+        assert_eq!(pipeline.permit(), Permit::Announced(tag));
+    }
+    pipeline.announce(5, true);
+    pipeline.steps();
+    pipeline.end(false).unwrap();
+    assert_eq!(pipeline.steps(), [false, true, true]);
+    pipeline.end(true).unwrap();
+    assert_eq!(pipeline.permit(), Permit::AfterFirstStep);
+}
+
+#[test]
+fn t_307_the_last_announcement_that_a_node_recalls_tells_a_retry_from_a_lost_transaction() {
+    for (index, expected) in
+        [Err(EndError::InDoubt), Ok(()), Err(EndError::StepsLost)].into_iter().enumerate()
+    {
+        let (mut pipeline, announcements) = Pipeline::in_doubt();
+        pipeline.world.step(Input::Transactions(TransactionCommand::Recalled(announcements[index].clone())));
+        assert_eq!(pipeline.end(true), expected);
+    }
+}
+
+#[test]
+fn t_307_a_step_an_abort_and_a_new_producer_end_the_doubt() {
+    let (mut pipeline, [_, committed, _]) = Pipeline::in_doubt();
+    pipeline.steps();
+    pipeline.world.step(Input::Transactions(TransactionCommand::Recalled(committed)));
+    assert_eq!(pipeline.end(true), Err(EndError::StepsLost));
+
+    let (mut pipeline, _) = Pipeline::in_doubt();
+    pipeline.end(false).unwrap();
+    assert_eq!(pipeline.permit(), Permit::Revoked);
+
+    let (mut pipeline, _) = Pipeline::in_doubt();
+    pipeline.world.init(ID, None).unwrap();
+    assert_eq!(pipeline.permit(), Permit::None);
 }

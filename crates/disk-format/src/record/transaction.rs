@@ -33,30 +33,46 @@ impl Field for TransactionStatus {
     }
 }
 
-impl Field for Permit {
-    const WORD: &'static str = "permit";
+impl Field for PermitChanged {
+    const WORD: &'static str = "PermitChanged";
 
     fn put(&self, out: &mut Vec<u8>) {
-        let number: u8 = match self {
+        self.transactional_id.put(out);
+        let number: u8 = match self.permit {
             Permit::None => 0,
             Permit::AfterFirstStep => 1,
             Permit::AllSteps => 2,
             Permit::Revoked => 3,
+            Permit::Announced(_) => 4,
         };
         number.put(out);
+        if let Permit::Announced(tag) = self.permit {
+            tag.put(out);
+        }
     }
 
     fn take(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (number, permit, name) = input.choice("permit", |value| match value {
-            0 => Some((0, Permit::None, "none")),
-            1 => Some((1, Permit::AfterFirstStep, "after the first step")),
-            2 => Some((2, Permit::AllSteps, "all steps")),
-            3 => Some((3, Permit::Revoked, "revoked")),
-            _ => None,
-        })?;
-        input.set_value(|| FieldValue::Named(number, name));
-        Ok(permit)
+        let transactional_id = input.field("transactional_id")?;
+        let permit = match input.span("permit", None, "permit", take_plain_permit)? {
+            Some(permit) => permit,
+            None => Permit::Announced(input.field("tag")?),
+        };
+        Ok(PermitChanged { transactional_id, permit })
     }
+}
+
+/// None for the permit that a tag follows.
+fn take_plain_permit(input: &mut Reader<'_>) -> Result<Option<Permit>, DecodeError> {
+    let (number, permit, name) = input.choice("permit", |value| match value {
+        0 => Some((0, Some(Permit::None), "none")),
+        1 => Some((1, Some(Permit::AfterFirstStep), "after the first step")),
+        2 => Some((2, Some(Permit::AllSteps), "all steps")),
+        3 => Some((3, Some(Permit::Revoked), "revoked")),
+        4 => Some((4, None, "announced")),
+        _ => None,
+    })?;
+    input.set_value(|| FieldValue::Named(number, name));
+    Ok(permit)
 }
 
 fields! {
@@ -68,7 +84,6 @@ fields! {
     TransactionExtended { transactional_id, partitions, offset_partitions, at }
     TransactionEnded { state, marker, partitions }
     TransactionForgotten { transactional_id }
-    PermitChanged { transactional_id, permit }
 }
 
 #[cfg(test)]
@@ -105,7 +120,13 @@ pub(crate) mod tests {
     }
 
     pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
-        let permits = vec![Permit::None, Permit::AfterFirstStep, Permit::AllSteps, Permit::Revoked];
+        let permits = vec![
+            Permit::None,
+            Permit::AfterFirstStep,
+            Permit::AllSteps,
+            Permit::Revoked,
+            Permit::Announced(u64::MAX),
+        ];
         prop_oneof![
             (".{0,12}", prop::sample::select(permits)).prop_map(|(transactional_id, permit)| PermitChanged {
                 transactional_id,

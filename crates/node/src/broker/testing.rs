@@ -183,7 +183,7 @@ impl Broker {
             &self.sockets,
             start_host(&self.config, &self.environment)?,
             &self.faults,
-            &self.environment.health,
+            &self.environment,
         )?;
         Ok(())
     }

@@ -12,8 +12,8 @@ use ottla_wire::messages::{EndTxnRequest, InitProducerIdRequest, ProduceRequest,
 use ottla_wire::{ErrorCode, Uuid};
 use std::time::Duration;
 
-const ID: &str = "billing-1";
-const PATTERN: (&str, &str) = ("ottla.transactions.early.ack.pattern", "billing-.*");
+pub(crate) const ID: &str = "billing-1";
+pub(crate) const PATTERN: (&str, &str) = ("ottla.transactions.early.ack.pattern", "billing-.*");
 
 /// A producer of transaction version 2.
 struct Producer {

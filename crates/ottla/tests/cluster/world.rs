@@ -4,8 +4,8 @@
 
 use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
 use ottla_broker::{
-    AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeHealth,
-    NodeOptions, Server, shared_settings,
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, HeardAnnouncements, ListenerConfig, Membership,
+    NodeHealth, NodeOptions, Server, shared_settings,
 };
 use ottla_bucket::{Client, Clock, MemoryBucket};
 use ottla_core::config::Settings;
@@ -81,6 +81,7 @@ pub(crate) struct Node {
     pub(crate) gate: Arc<Gate>,
     pub(crate) host: Host,
     pub(crate) health: NodeHealth,
+    pub(crate) heard: HeardAnnouncements,
     follower: Option<JoinHandle<Result<Option<RunningHost>, host::StartError>>>,
 }
 
@@ -150,6 +151,7 @@ impl Cluster {
             gate,
             host,
             health: NodeHealth::default(),
+            heard: HeardAnnouncements::default(),
             follower,
         };
         self.serve(&mut node, reader, socket, advertised).await?;
@@ -177,6 +179,7 @@ impl Cluster {
             },
             settings,
             health: node.health.clone(),
+            heard: node.heard.clone(),
         };
         let membership = Membership::join(&node.host, &reader, options, internal).await?;
         let options = ContextOptions::new(served.advertised().clone(), "bucket");

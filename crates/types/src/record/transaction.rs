@@ -113,6 +113,9 @@ pub enum Permit {
     None,
     /// All steps but the one that begins a transaction. It is for transaction version 1.
     AfterFirstStep,
+    /// As `AfterFirstStep`, but also the first step once replicas have heard of it. The number is the tag under which
+    /// they heard of the id's last committed transaction.
+    Announced(u64),
     /// All steps. It is for transaction version 2.
     AllSteps,
     /// The leader that granted the permit has crashed. The id commits nothing until its epoch changes, which also ends
@@ -123,7 +126,7 @@ pub enum Permit {
 impl Permit {
     /// Whether it allows any early acknowledgement.
     pub fn is_granted(self) -> bool {
-        matches!(self, Permit::AfterFirstStep | Permit::AllSteps)
+        matches!(self, Permit::AfterFirstStep | Permit::Announced(_) | Permit::AllSteps)
     }
 }
 

@@ -15,8 +15,8 @@ use crate::random::Random;
 use crate::world::{World, count, rest};
 use ottla_broker::host::{DrivenHost, DrivenNode, DrivenReplica, Host, drive_on_bucket};
 use ottla_broker::{
-    AdvertisedAddress, ClusterKey, Context, ContextOptions, FaultKind, ListenerConfig, Membership,
-    NodeHealth, NodeOptions, PeerListener, Randomness, SecurityProtocol, StreamServer,
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, FaultKind, HeardAnnouncements, ListenerConfig,
+    Membership, NodeHealth, NodeOptions, PeerListener, Randomness, SecurityProtocol, StreamServer,
 };
 use ottla_bucket::{Client, MemoryBucket, MemoryDatabase, SplitBucket};
 use ottla_store::{BucketOptions, LogReader, OpenError};
@@ -147,13 +147,14 @@ impl Node {
         let heartbeat = HEARTBEAT.min(options.timing().max_heartbeat);
         count(&self.world.figures.lives);
         let started = drive_on_bucket(options, self.world.plan.host(), &|| self.now());
+        let heard = HeardAnnouncements::default();
         let mut role = started.map_err(|error| self.note_failure(&error));
         loop {
             let node = match role {
                 Ok(node) => node,
                 Err(exit) => return exit,
             };
-            let joining = tokio::spawn(self.join(node.host().clone(), node.reader()));
+            let joining = tokio::spawn(self.join(node.host().clone(), node.reader(), heard.clone()));
             role = match node {
                 DrivenNode::Leader(leader) => Err(self.lead(leader, heartbeat).await),
                 DrivenNode::Replica(replica) => self.follow(replica).await,
@@ -177,7 +178,12 @@ impl Node {
     }
 
     /// Joins the cluster, and then lets clients reach the node.
-    fn join(&mut self, host: Host, reader: LogReader) -> impl Future<Output = Option<()>> + use<> {
+    fn join(
+        &mut self,
+        host: Host,
+        reader: LogReader,
+        heard: HeardAnnouncements,
+    ) -> impl Future<Output = Option<()>> + use<> {
         let network = Arc::clone(&self.network);
         let number = self.number;
         let (dialer, peers) = network.attach(number);
@@ -202,6 +208,7 @@ impl Node {
                 internal: AdvertisedAddress { port: 9093, ..advertised.clone() },
                 settings,
                 health,
+                heard,
             };
             let membership = Membership::join(&host, &reader, options, PeerListener::InMemory(peers)).await;
             let options = ContextOptions { randomness, ..ContextOptions::new(advertised, "bucket") };

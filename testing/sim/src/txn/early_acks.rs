@@ -40,6 +40,17 @@ impl Producer {
         }
     }
 
+    /// Whether every node that has heard of the last transaction may be gone or cut off. A commit is then fenced.
+    pub(super) fn may_be_in_doubt(&self) -> bool {
+        let plan = &self.client.world.plan;
+        let has_overlapping_faults = plan.cluster.as_ref().is_some_and(|cluster| !cluster.has_single_events);
+        plan.has_early_acks()
+            && !plan.has_wal()
+            && has_overlapping_faults
+            && !self.second
+            && self.early.has_sent_offsets
+    }
+
     /// Judges a commit that was refused because steps may have been lost.
     pub(super) fn lose_steps(&mut self) -> Trouble {
         let world = &self.client.world;

@@ -101,6 +101,7 @@ fn end_word(error: EndError) -> &'static str {
         EndError::Fenced => "fenced",
         EndError::InvalidState => "state",
         EndError::StepsLost => "steps lost",
+        EndError::InDoubt => "in doubt",
     }
 }
 
