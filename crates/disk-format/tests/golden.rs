@@ -573,9 +573,6 @@ fn records() -> Vec<LogRecord> {
         transactions(),
         vec![LogRecord::TimeMarked(TimeMarked { at: Millis(9) })],
         vec![PermitChanged { transactional_id: "pipeline-1".to_owned(), permit: Permit::AllSteps }.into()],
-        vec![
-            PermitChanged { transactional_id: "pipeline-1".to_owned(), permit: Permit::Announced(7) }.into(),
-        ],
         deletions(),
         groups(),
         offsets(),
@@ -734,4 +731,12 @@ fn every_kind_of_record_has_a_line_and_is_read_as_ever() {
         assert_eq!(decode(&bytes).unwrap().record, bare, "{name}");
     }
     assert_eq!(KINDS.len(), records().len());
+}
+
+#[test]
+fn a_permit_with_a_tag_is_written_and_read_as_ever() {
+    let record = PermitChanged { transactional_id: "p".to_owned(), permit: Permit::Announced(7) }.into();
+    let bytes = unhex("25000100000070040700000000000000");
+    assert_eq!(entry_of(&record), bytes);
+    assert_eq!(decode(&bytes).unwrap().record, record);
 }
