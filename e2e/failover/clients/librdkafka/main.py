@@ -82,7 +82,8 @@ def administer():
 
     def ask():
         admin.list_topics(NAME)
-        groups = admin.list_consumer_groups().result()
+        # If a broker leaves Metadata during this call, the client waits for it until the timeout, with any cluster.
+        groups = admin.list_consumer_groups(request_timeout=5).result()
         if groups.errors:
             raise KafkaException(groups.errors[0])
         admin.describe_consumer_groups([NAME])[NAME].result()
