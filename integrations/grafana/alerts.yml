@@ -149,6 +149,24 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Over 80% of the file descriptors are in use."
+      - alert: OttlaConnectionsTurnedAway
+        expr: increase(ottla_connections_turned_away_total[10m]) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "New connections are closed because of a limit. The broker's log output names it."
+      - alert: OttlaLimitReached
+        expr: increase(ottla_limit_reached_total[10m]) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Clients have reached a limit: {{ $labels.limit }}."
+      - alert: OttlaSeriesLeftOut
+        expr: ottla_series_left_out > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Some partitions or groups have no metrics. Raise ottla.metrics.series.max."
       - alert: OttlaCertificateExpiring
         expr: ottla_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h

@@ -186,7 +186,8 @@ pub(crate) enum Order {
 pub(crate) enum OnReplica {
     /// It answers from what it has replayed, also while there is no leader (C-20).
     Local,
-    /// It answers when it has replayed everything that was acknowledged before the request (C-18).
+    /// It answers when it has replayed everything that was acknowledged before the request (C-18). Some
+    /// Metadata requests are [forwarded](metadata::on_replica) nevertheless.
     Current,
     /// It sends the request to the leader, and the leader's response to the client.
     Forwarded,
@@ -253,7 +254,7 @@ apis! {
     produce                         ProduceRequest                      Once    Overlaps Checked  ByRequest;
     fetch                           FetchRequest                        Once    InOrder  Filtered Local;
     list_offsets                    ListOffsetsRequest                  Repeats InOrder  Checked  Current;
-    metadata                        MetadataRequest                     Repeats InOrder  Checked  Forwarded;
+    metadata                        MetadataRequest                     Repeats InOrder  Checked  Current;
     offset_commit                   OffsetCommitRequest                 Once    Overlaps Checked  Coordinator;
     offset_fetch                    OffsetFetchRequest                  Repeats InOrder  Checked  Coordinator;
     find_coordinator                FindCoordinatorRequest              Repeats InOrder  Checked  Current;

@@ -21,7 +21,6 @@ pub use settings::shared_settings;
 
 use crate::context::{Context, Role};
 use crate::host::{Host, HostError};
-use crate::observe::log_limit::LogLimit;
 use crate::observe::node_health::NodeHealth;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::{ClusterKey, PeerListener};
@@ -172,7 +171,7 @@ impl Entrant {
         let uploads = new_uploads(host, reader, &settings).ok_or(io::ErrorKind::Unsupported)?;
         let (nodes, notifier) = LiveNodes::new(host.settings().nodes());
         endless_tasks.spawn(notifier);
-        let route = Arc::new(LeaderRoute { key: key.clone(), nodes, uploads, warnings: LogLimit::default() });
+        let route = Arc::new(LeaderRoute::new(host.clone(), key.clone(), nodes, uploads));
         let role = Role::Replica(Arc::clone(&route));
         let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
         let (admission, mut admitted) = watch::channel(None);

@@ -139,7 +139,10 @@ impl Context {
         let listener = Arc::new(Listener::plaintext(advertised));
         Ok(Context {
             share_sessions: ShareSessions::new(host.clone(), &settings),
-            fetch_sessions: FetchSessions::new(randomness.clone()),
+            fetch_sessions: FetchSessions::new(
+                settings.count("max.incremental.fetch.session.cache.slots"),
+                randomness.clone(),
+            ),
             request_budget: RequestBudget::of(&limits, Some(reader.clone())),
             response_budget: ResponseBudget::new(limits.max_response_bytes),
             backlog_pacing: Arc::new(Pacing::new()),
@@ -193,9 +196,10 @@ impl Context {
         RowReader::new(&self.host, &self.work)
     }
 
-    /// As [`Context::rows`], for topics and their configuration. A stalled write of records does not delay it.
+    /// As [`Context::rows`], for topics and their configuration. A stalled write of records does not delay it. On a
+    /// replica, the request must have waited for its read index.
     pub(crate) fn catalog_rows(&self) -> RowReader<'_> {
-        self.rows().of_catalog()
+        if self.is_replica() { self.rows().unsettled() } else { self.rows().of_catalog() }
     }
 
     /// What the client of a session may do.

@@ -39,6 +39,7 @@ pub use observe::metrics::{
     ApiMetrics, Counter, JobMetrics, Level, ListenerMetrics, MaintenanceMetrics, Metrics, TopicMetrics,
 };
 pub use observe::node_health::{FaultKind, NodeFault, NodeHealth};
+pub use observe::reached_limits::ReachedLimits;
 pub use observe::telemetry::{ClientIdentity, ClientReport, SeriesKey, Telemetry};
 pub use observe::trace::{
     Ending, Exchange, FRAME_CAP, Stages, TRACE_BYTES, TRACE_RING, Trace, TraceFilter, TraceUsage,

@@ -8,7 +8,7 @@ mod connections;
 mod limits;
 mod meter;
 
-pub(crate) use connections::{Admission, ConnectionLimits, OpenCounts};
+pub(crate) use connections::{Admission, ConnectionLimits, OpenCounts, reserved_files};
 
 use crate::observe::metrics::Counter;
 use limits::{Bucket, LimitTable};

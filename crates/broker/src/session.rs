@@ -195,6 +195,11 @@ impl Session {
         (upstream.has_token_login == self.has_token_login()).then_some(upstream)
     }
 
+    /// Whether a replica has forwarded a request of this connection.
+    pub(crate) fn has_upstream(&self) -> bool {
+        self.upstream.get().is_some()
+    }
+
     /// The session of a connection whose client has yet to authenticate, if the listener has SASL. The login raises the
     /// bounds of frames when the client has authenticated.
     pub(crate) fn before_login(

@@ -281,6 +281,14 @@ fn sentence(error: &ClientError) -> String {
 
 fn remedy(error: &ClientError) -> Option<&'static str> {
     match error {
+        ClientError::Unreachable { reason }
+            if ["closed", "reset"].iter().any(|word| reason.contains(word)) =>
+        {
+            Some(
+                "The broker closed the connection at once. It may be starting, or have reached max.connections or its \
+             limit of open files; check its log.",
+            )
+        }
         ClientError::Unreachable { .. } => {
             Some("Start a broker with `ottla serve`, or point --bootstrap-server HOST:PORT at a running one.")
         }

@@ -45,6 +45,7 @@ pub use validation::{SchemaValidation, SubjectStrategy};
 
 pub(crate) use client_metrics::check_client_metrics_config;
 pub(crate) use lists::{list_append, list_subtract};
+pub(crate) use memory::PRODUCER_BYTES;
 
 /// Checks a topic's configuration key and value.
 ///

@@ -57,9 +57,9 @@ use ottla_types::record::{
     CatalogRecord, LogStartMoved, Marker, MarkerAppended, PartitionRecord, PartitionRestored, PartsInstalled,
     PartsRestored, ProducerRestored, ProducersExpired, SnapshotUnit, TransactionRecord,
 };
-use ottla_types::{LogPosition, Millis, Offset, ProducerId, TimestampType, TopicId, TopicPartition};
+use ottla_types::{LogPosition, Millis, Offset, TimestampType, TopicId, TopicPartition};
 use runs::Runs;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use sweep::Sweeps;
 use table::PartitionTable;
 
@@ -356,22 +356,6 @@ impl Partitions {
     /// Whether there may be more than `most` producers without transactions. Never false if there are.
     pub(crate) fn has_producers_over(&self, most: usize) -> bool {
         self.lru.len() > most
-    }
-
-    /// Those of the producers without transactions that are least recently used, by partition: `most` at most, so that
-    /// no more than `leave` are left.
-    pub(crate) fn least_recently_used(
-        &mut self,
-        leave: usize,
-        most: usize,
-    ) -> BTreeMap<TopicPartition, Vec<ProducerId>> {
-        let table = &self.table;
-        let found = self.lru.least(leave, most, |at, id| table.get(at)?.producer(id));
-        let mut by_partition = BTreeMap::<_, Vec<_>>::new();
-        for (at, producer) in found {
-            by_partition.entry(at).or_default().push(producer);
-        }
-        by_partition
     }
 
     fn apply_bounds(&mut self, row: &PartitionRestored) {

@@ -118,12 +118,6 @@ impl Shard {
         (change >= CLOCK_STEP).then_some(change)
     }
 
-    /// Whether there are more producers than `ottla.producers.max`, so that the next tick forgets some before they
-    /// expire.
-    pub fn forgets_producers(&self) -> bool {
-        self.partitions.has_producers_over(self.catalog.settings().producers_max)
-    }
-
     /// How long a deleted topic is kept; none without `ottla.history.ms`, or if the level of the cluster is too low.
     pub fn undelete_window(&self) -> Option<Millis> {
         self.catalog.settings().history.filter(|_| self.nodes.allows(HISTORY_LEVEL))
@@ -391,6 +385,8 @@ impl Shard {
         });
         let count = |topic| self.offsets.group_count_of(topic) + self.groups.share_group_count_of(topic);
         let retention_time = self.retention_time(now);
+        let free_bytes = self.catalog.settings().memory.state.saturating_sub(self.state_bytes().total());
+        self.partitions.evict_producers(now, retention_time, self.catalog.settings(), free_bytes, out);
         self.partitions.tick(
             now,
             retention_time,

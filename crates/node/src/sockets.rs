@@ -8,6 +8,7 @@ use crate::config::{BadConfig, Config};
 use crate::error::StartError;
 use ottla_broker::{AdvertisedAddress, ConsoleSettings, ListenerConfig, ServedListener};
 use ottla_core::config::Settings;
+use socket2::SockRef;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
 
@@ -28,6 +29,8 @@ impl Sockets {
         ConsoleSettings::check(&settings, &listeners).map_err(refused)?;
         let first = kafka.first().filter(|_| config.is_cluster());
         let internal = first.map(|first| listen_internal(config, first)).transpose()?;
+        kafka.iter().try_for_each(|(socket, _)| set_backlog(socket, &settings))?;
+        internal.iter().try_for_each(|(socket, _)| set_backlog(socket, &settings))?;
         Ok(Sockets { kafka, http: HttpSockets::default(), internal })
     }
 }
@@ -92,6 +95,14 @@ fn listen(address: &str) -> Result<TcpListener, StartError> {
     let listener = TcpListener::bind(address).map_err(refused)?;
     listener.set_nonblocking(true).map_err(refused)?;
     Ok(listener)
+}
+
+/// The standard library listens with a queue of 128, which a wave of clients overflows.
+fn set_backlog(socket: &TcpListener, settings: &Settings) -> Result<(), StartError> {
+    let backlog = i32::try_from(settings.count("socket.listen.backlog.size")).unwrap_or(i32::MAX);
+    SockRef::from(socket)
+        .listen(backlog)
+        .map_err(|source| StartError::System { what: "the listen queue", source })
 }
 
 fn configured_listeners(config: &Config, settings: &Settings) -> Result<Vec<ListenerConfig>, StartError> {

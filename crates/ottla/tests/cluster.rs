@@ -7,6 +7,7 @@ mod announcements;
 mod backlog;
 mod catching_up;
 mod commits;
+mod connections;
 mod console;
 mod data_objects;
 mod deleted_users;

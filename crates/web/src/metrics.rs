@@ -2,7 +2,7 @@
 //!
 //! Figures of Ottla itself are named `ottla_…`. Offsets and lag have the names of the usual Kafka exporter (`kafka_…`),
 //! so that existing dashboards show this broker too. The number of series is bounded by
-//! [`crate::shard::figures::MAX_SERIES`].
+//! `ottla.metrics.series.max`.
 
 mod broker;
 mod clients;

@@ -13,6 +13,7 @@ use crate::fetch::reading::{
     PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, RecordReader, TopicKey,
 };
 use crate::net::ResponseCharge;
+use crate::observe::reached_limits::Limit;
 use crate::peers::client_library::needs_fetch_error;
 use crate::quota::{self, QuotaKind};
 use crate::security::authorizer::Resource;
@@ -60,7 +61,7 @@ async fn respond(
         isolation: super::isolation(request.isolation_level),
     };
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-    let FetchTargets { reads, session } = match ctx.fetch_sessions.begin(request, version) {
+    let FetchTargets { reads, session, is_refused } = match ctx.fetch_sessions.begin(request, version) {
         Ok(targets) => targets,
         Err(error) => {
             let code = session_code(error);
@@ -69,6 +70,7 @@ async fn respond(
             return Ok((refused, ctx.response_budget.charge(0).await));
         }
     };
+    ctx.metrics().limits.reached(Limit::FetchSessions, is_refused.into());
     let reads = Arc::new(reads);
     let access = FetchAccess { ctx, session: client, is_follower, version };
     let (rows, charge) = if reports_takeover(ctx, client, version) {

@@ -2,6 +2,8 @@
 //! configured. The leader of a partition is the broker that this client should use for it. Its replicas are as
 //! many live brokers as were declared.
 
+pub(super) mod on_replica;
+
 use super::AnswerError;
 use super::common::authorization::{TopicChecks, Verdict, take_denied};
 use super::common::topic_error;
@@ -197,7 +199,9 @@ async fn by_name(
     may_create: bool,
 ) -> Result<Vec<MetadataResponseTopic>, AnswerError> {
     let (mut found, creates) = look_up(ctx, names.clone()).await?;
-    if names.iter().any(|name| name == OFFSETS_TOPIC) && !found.contains_key(OFFSETS_TOPIC) {
+    // A replica gets here with a missing topic only if that has just been deleted.
+    let is_leader = !ctx.is_replica();
+    if is_leader && names.iter().any(|name| name == OFFSETS_TOPIC) && !found.contains_key(OFFSETS_TOPIC) {
         // The topic is a copy, which costs nothing until a client asks for it.
         ctx.host.submit(CreateOffsetsTopic(random_topic_id(&ctx.randomness)?)).await?;
         found.append(&mut look_up(ctx, vec![OFFSETS_TOPIC.to_owned()]).await?.0);
@@ -206,7 +210,7 @@ async fn by_name(
     let missing: Vec<String> = missing.cloned().collect();
     let mut errors = BTreeMap::new();
     let mut denied = BTreeSet::new();
-    if may_create && creates && !missing.is_empty() {
+    if is_leader && may_create && creates && !missing.is_empty() {
         let missing = may_be_created(ctx, session, missing, &mut denied);
         errors = create(ctx, session, missing.clone()).await?;
         // As in Kafka, the first request after the deletion of a topic creates it again and does not see it yet.

@@ -10,6 +10,7 @@ use crate::context::{Context, findings};
 use crate::observe::log_limit::LogLimit;
 use crate::peers::network::{PeerListener, PeerSocket};
 use crate::peers::requests::{PeerRequest, in_time};
+use crate::quota::reserved_files;
 use crate::registry::{self, Registry};
 use ottla_sync::Mutex;
 use ottla_types::record::{NodeAddress, SharedSettings};
@@ -24,8 +25,6 @@ use tokio::time::{Instant, sleep};
 
 /// The longest time between two requests for a read index.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Connections that are not authenticated yet. A further one closes the oldest, so silent ones block no node.
-const MAX_HANDSHAKES: usize = 512;
 /// Forwarded connections are numbered from here in the trace, apart from those of the leader's own clients.
 const FIRST_CONNECTION_NUMBER: u64 = 1 << 32;
 
@@ -61,6 +60,8 @@ pub(super) async fn accept_nodes(
     let leader =
         Arc::new(Leader { context, monitor, settings, sessions, refusals: LogLimit::default(), stop });
     let mut connections = JoinSet::new();
+    // A further connection closes the oldest one that is not authenticated yet, so silent ones block no node.
+    let max_handshakes = reserved_files() / 2;
     let mut handshakes = VecDeque::<oneshot::Sender<()>>::new();
     connections.spawn(Arc::clone(&leader).expire_absent_replicas());
     for number in FIRST_CONNECTION_NUMBER.. {
@@ -71,7 +72,7 @@ pub(super) async fn accept_nodes(
             continue;
         };
         handshakes.retain(|handshake| !handshake.is_closed());
-        if handshakes.len() == MAX_HANDSHAKES {
+        if handshakes.len() >= max_handshakes {
             handshakes.pop_front();
         }
         let (handshake, evicted) = oneshot::channel();

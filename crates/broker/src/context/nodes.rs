@@ -45,6 +45,11 @@ impl Context {
         matches!(self.role, Role::Replica(_))
     }
 
+    /// The open connections to other nodes that carry the requests of a replica's client.
+    pub fn forwarded_connections(&self) -> usize {
+        self.host.settings().connections().forwarded()
+    }
+
     /// The live nodes of the cluster, by id; none for a broker on a disk or in memory.
     pub fn nodes(&self) -> Vec<Node> {
         match self.role {

@@ -17,12 +17,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Sessions at once (Kafka's default of `max.incremental.fetch.session.cache.slots`).
-const SLOTS: usize = 1000;
 /// A session that was not used for this long may be evicted for another.
 const IDLE: Duration = Duration::from_secs(120);
-/// Partitions of all sessions together; bounds the memory.
-const PARTITIONS: usize = 30_000;
+/// While the table is full, it is searched for idle sessions this often.
+const EVICTION_INTERVAL: Duration = Duration::from_secs(1);
+/// The partitions that a session may have on average, which bounds the memory.
+const PARTITIONS_PER_SLOT: usize = 30;
+/// However few the slots are, their sessions may have this many partitions together.
+const MIN_PARTITIONS: usize = 30_000;
 
 const INITIAL_EPOCH: i32 = 0;
 const FINAL_EPOCH: i32 = -1;
@@ -33,6 +35,8 @@ pub(crate) struct FetchTargets {
     pub(crate) reads: Vec<PartitionRead>,
     /// The session of the response; none for a request without one.
     pub(crate) session: Option<SessionRef>,
+    /// The request has asked for a new session, and the table is full.
+    pub(crate) is_refused: bool,
 }
 
 /// The session of a response.
@@ -53,7 +57,7 @@ pub(crate) enum SessionError {
 }
 
 /// All fetch sessions of the broker. Clones share them.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct FetchSessions {
     table: Arc<Mutex<Table>>,
     randomness: Randomness,
@@ -63,6 +67,9 @@ pub(crate) struct FetchSessions {
 struct Table {
     sessions: BTreeMap<i32, FetchSession>,
     partitions: usize,
+    slots: usize,
+    max_partitions: usize,
+    last_eviction: Option<Instant>,
 }
 
 type Key = (TopicKey, i32);
@@ -90,8 +97,10 @@ struct SessionPartition {
 
 impl FetchSessions {
     /// No sessions yet. `randomness` gives their ids.
-    pub(crate) fn new(randomness: Randomness) -> FetchSessions {
-        FetchSessions { table: Arc::default(), randomness }
+    pub(crate) fn new(slots: usize, randomness: Randomness) -> FetchSessions {
+        let max_partitions = slots.saturating_mul(PARTITIONS_PER_SLOT).max(MIN_PARTITIONS);
+        let table = Table { slots, max_partitions, ..Table::default() };
+        FetchSessions { table: Arc::new(Mutex::new(table)), randomness }
     }
 
     /// Opens, changes or closes the session of a request, and returns what the request reads.
@@ -106,13 +115,13 @@ impl FetchSessions {
             let (reads, _) = partitions(request, by_id);
             let mut table = self.lock();
             table.remove(id);
-            let opens = version >= 7 && epoch == INITIAL_EPOCH;
+            let opens = version >= 7 && epoch == INITIAL_EPOCH && table.slots > 0;
             let session = if opens { table.open(&reads, by_id, &self.randomness) } else { None };
             let session = session.map(|id| SessionRef { id, incremental: false });
-            return Ok(FetchTargets { reads, session });
+            return Ok(FetchTargets { reads, is_refused: opens && session.is_none(), session });
         }
         let mut table = self.lock();
-        let Table { sessions, partitions: count } = &mut *table;
+        let Table { sessions, partitions: count, max_partitions, .. } = &mut *table;
         let session = sessions.get_mut(&id).ok_or(SessionError::UnknownId)?;
         if session.next_epoch != epoch {
             return Err(SessionError::WrongEpoch);
@@ -127,8 +136,13 @@ impl FetchSessions {
         forgotten.iter().for_each(|key| session.forget(key));
         reads.into_iter().for_each(|read| session.put(read));
         *count = *count + session.order.len() - before;
+        if *count > *max_partitions {
+            // As after an eviction, the client sends all its partitions again.
+            table.remove(id);
+            return Err(SessionError::UnknownId);
+        }
         let reads = session.order.values().map(|partition| partition.read.clone()).collect();
-        Ok(FetchTargets { reads, session: Some(SessionRef { id, incremental: true }) })
+        Ok(FetchTargets { reads, session: Some(SessionRef { id, incremental: true }), is_refused: false })
     }
 
     /// Notes what the response shows. Replaces the rows that an incremental response leaves out by none.
@@ -163,10 +177,10 @@ impl Table {
 
     /// Opens a session and returns its id; none if the limits do not allow another session.
     fn open(&mut self, reads: &[PartitionRead], by_id: bool, randomness: &Randomness) -> Option<i32> {
-        if self.sessions.len() >= SLOTS || self.partitions + reads.len() > PARTITIONS {
-            self.evict_idle()?;
+        if !self.has_room(reads.len()) {
+            self.evict_idle();
         }
-        if self.partitions + reads.len() > PARTITIONS {
+        if !self.has_room(reads.len()) {
             return None;
         }
         let id = self.unused_id(randomness)?;
@@ -184,12 +198,19 @@ impl Table {
         Some(id)
     }
 
-    /// Removes the session that was unused for longest, if that is at least [`IDLE`].
-    fn evict_idle(&mut self) -> Option<()> {
-        let oldest = self.sessions.iter().min_by_key(|(_, session)| session.used);
-        let id = oldest.filter(|(_, session)| session.used.elapsed() >= IDLE).map(|(id, _)| *id)?;
-        self.remove(id);
-        Some(())
+    fn has_room(&self, partitions: usize) -> bool {
+        self.sessions.len() < self.slots && self.partitions + partitions <= self.max_partitions
+    }
+
+    /// Removes the sessions that have been unused for [`IDLE`].
+    fn evict_idle(&mut self) {
+        let now = Instant::now();
+        if self.last_eviction.is_some_and(|last| now - last < EVICTION_INTERVAL) {
+            return;
+        }
+        self.last_eviction = Some(now);
+        self.sessions.retain(|_, session| now - session.used < IDLE);
+        self.partitions = self.sessions.values().map(|session| session.order.len()).sum();
     }
 
     /// A random id, so that a client from before a restart does not use another client's session.
@@ -304,7 +325,7 @@ mod tests {
 
     #[test]
     fn only_news_is_shown_and_a_partition_with_data_moves_to_the_end() {
-        let sessions = FetchSessions::default();
+        let sessions = FetchSessions::new(3, Randomness::default());
         let targets = sessions.begin(request(0, 0, &[0, 1]), 12).unwrap();
         let session = targets.session.as_ref().unwrap();
         let id = session.id;
@@ -319,7 +340,7 @@ mod tests {
 
     #[test]
     fn requests_add_and_forget_partitions() {
-        let sessions = FetchSessions::default();
+        let sessions = FetchSessions::new(3, Randomness::default());
         let id = sessions.begin(request(0, 0, &[0, 1]), 12).unwrap().session.unwrap().id;
         let mut change = request(id, 1, &[2]);
         change.forgotten_topics_data = vec![ForgottenTopic {
@@ -332,7 +353,7 @@ mod tests {
 
     #[test]
     fn requests_that_do_not_fit_the_session_are_refused() {
-        let sessions = FetchSessions::default();
+        let sessions = FetchSessions::new(3, Randomness::default());
         let id = sessions.begin(request(0, 0, &[0]), 12).unwrap().session.unwrap().id;
         let error = |id, epoch, version| sessions.begin(request(id, epoch, &[]), version).err();
         assert_eq!(error(id, 2, 12), Some(SessionError::WrongEpoch));
@@ -344,9 +365,19 @@ mod tests {
     }
 
     #[test]
+    fn a_session_that_outgrows_the_table_is_closed() {
+        let sessions = FetchSessions::new(3, Randomness::default());
+        let id = sessions.begin(request(0, 0, &[0]), 12).unwrap().session.unwrap().id;
+        let more = Vec::from_iter(1..=MIN_PARTITIONS as i32);
+        assert_eq!(sessions.begin(request(id, 1, &more), 12).err(), Some(SessionError::UnknownId));
+        assert!(!sessions.begin(request(0, 0, &more), 12).unwrap().is_refused);
+        assert!(sessions.begin(request(0, 0, &[0]), 12).unwrap().is_refused);
+    }
+
+    #[test]
     fn a_full_table_opens_no_more_sessions() {
-        let sessions = FetchSessions::default();
-        for _ in 0..SLOTS {
+        let sessions = FetchSessions::new(3, Randomness::default());
+        for _ in 0..3 {
             assert!(sessions.begin(request(0, 0, &[0]), 12).unwrap().session.is_some());
         }
         assert!(sessions.begin(request(0, 0, &[0]), 12).unwrap().session.is_none());

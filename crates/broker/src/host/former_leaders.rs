@@ -10,9 +10,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// By id, each node with the time at which its leadership ended.
-#[derive(Debug, Default)]
-pub(crate) struct FormerLeaders(Mutex<BTreeMap<i32, (Node, Instant)>>);
+#[derive(Debug)]
+pub(crate) struct FormerLeaders {
+    /// By id, each node with the time at which its leadership ended.
+    seen: Mutex<BTreeMap<i32, (Node, Instant)>>,
+    since: Instant,
+}
+
+impl Default for FormerLeaders {
+    fn default() -> FormerLeaders {
+        FormerLeaders { seen: Mutex::default(), since: Instant::now() }
+    }
+}
 
 impl FormerLeaders {
     /// Call this when a record has changed the live nodes.
@@ -37,12 +46,18 @@ impl FormerLeaders {
             .collect()
     }
 
+    /// Whether an absent one among `nodes` may have led within this time, but before this node began to follow the log.
+    pub(crate) fn may_lack_any(&self, nodes: &[Node], time: Duration) -> bool {
+        let seen = self.lock();
+        self.since.elapsed() < time && nodes.iter().any(|node| !node.is_live && !seen.contains_key(&node.id))
+    }
+
     /// When the last leadership ended.
     pub(crate) fn last_takeover(&self) -> Option<Instant> {
         self.lock().values().map(|(_, until)| *until).max()
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, (Node, Instant)>> {
-        self.0.lock()
+        self.seen.lock()
     }
 }

@@ -3,6 +3,7 @@
 use super::Message;
 use super::machine::Machine;
 use super::tail::tail_growth;
+use crate::observe::reached_limits::Limit;
 use ottla_core::Input;
 use ottla_store::stalls::StallTimer;
 use ottla_types::Millis;
@@ -81,10 +82,11 @@ impl Machine {
     fn run_timers(&mut self, now: Millis) {
         if self.shard.deadline().is_some_and(|deadline| deadline <= now) {
             let _timer = StallTimer::start("state machine: timers");
-            if self.shard.forgets_producers() {
-                self.settings.warnings.forgotten_producers();
-            }
+            let evictions = self.shard.partitions().active_evictions();
             self.step(now, Input::Tick);
+            self.metrics
+                .limits
+                .reached(Limit::Producers, self.shard.partitions().active_evictions() - evictions);
         }
     }
 

@@ -345,7 +345,10 @@ impl<H: RequestHandler> Drop for CountedConnection<H> {
 
 /// Accepts a connection once a pause is over.
 async fn accept_after(pause: Instant, listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
-    sleep_until(pause).await;
+    // Even a sleep that is already over lasts until the next tick of the timer.
+    if pause > Instant::now() {
+        sleep_until(pause).await;
+    }
     listener.accept().await
 }
 

@@ -1,6 +1,7 @@
 //! Metrics of the broker since it started. Any thread counts, with a few atomic additions.
 //! It must not know how metrics are named or exported.
 
+use super::reached_limits::ReachedLimits;
 use ottla_store::{DURATIONS, Histogram, HistogramView};
 use ottla_sync::{Mutex, MutexGuard, RwLock};
 use ottla_types::TopicId;
@@ -76,6 +77,8 @@ pub struct Metrics {
     pub closed: Counter,
     /// Connections that were closed at once because `max.connections` were open.
     pub turned_away: Counter,
+    /// What other limits on clients have turned away.
+    pub limits: ReachedLimits,
     /// Transactions that committed.
     pub committed: Counter,
     /// Transactions that aborted, whether by their producer, by fencing, by timeout or by an administrator.
@@ -230,6 +233,7 @@ impl Metrics {
             accepted: Counter::default(),
             closed: Counter::default(),
             turned_away: Counter::default(),
+            limits: ReachedLimits::default(),
             committed: Counter::default(),
             aborted: Counter::default(),
             early_acks: Counter::default(),

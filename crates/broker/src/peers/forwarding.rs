@@ -15,6 +15,7 @@
 use super::network::{ClusterKey, PeerStream};
 use super::requests::{self, PeerRequest};
 use super::uploads::{ObjectInUse, Uploads};
+use crate::host::Host;
 use crate::net::{LEADER_LOST, Reply, ResponseBudget};
 use crate::observe::log_limit::LogLimit;
 use crate::security::login::SaslMechanism;
@@ -22,7 +23,7 @@ use bytes::Bytes;
 use ottla_sync::Mutex;
 use ottla_types::record::NodeAddress;
 use ottla_wire::messages::{DefaultPrincipalData, EnvelopeRequest};
-use ottla_wire::{Message, Reader, Text};
+use ottla_wire::{ErrorCode, Message, Reader, Text};
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
@@ -31,7 +32,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// Operators set log levels by this name, so it does not follow the path of the module.
 const LOGGER: &str = "ottla_broker::forwarding";
@@ -49,6 +50,11 @@ const MAX_COPIED_BYTES: usize = 16 << 10;
 const MAX_UNCHARGED_BYTES: u32 = 4 << 10;
 /// The tagged field of the Envelope with the client library. A leader that does not know it skips it.
 const SOFTWARE_TAG: u32 = 10_000;
+/// The leader's response to the Envelope if it accepts no further forwarded connection.
+pub(crate) const LEADER_IS_FULL: ErrorCode = ErrorCode::THROTTLING_QUOTA_EXCEEDED;
+/// The clients for which a replica connects at once. The others wait their turn, so a wave of them neither overflows
+/// the leader's handshakes nor delays those of the sessions between nodes.
+const MAX_DIALS: usize = 8;
 
 /// How a replica reaches the leader.
 #[derive(Debug)]
@@ -58,6 +64,26 @@ pub(crate) struct LeaderRoute {
     pub(crate) uploads: Arc<Uploads>,
     /// Limits the warnings that the leader cannot be reached.
     pub(crate) warnings: LogLimit,
+    host: Host,
+    dials: Semaphore,
+}
+
+impl LeaderRoute {
+    pub(crate) fn new(
+        host: Host,
+        key: ClusterKey,
+        nodes: requests::LiveNodes,
+        uploads: Arc<Uploads>,
+    ) -> LeaderRoute {
+        LeaderRoute {
+            key,
+            nodes,
+            uploads,
+            warnings: LogLimit::default(),
+            host,
+            dials: Semaphore::new(MAX_DIALS),
+        }
+    }
 }
 
 /// Gives a frame with addresses in place of batches when their object is written; none if the original must be sent.
@@ -100,7 +126,11 @@ impl ForwardedClient {
             envelope.unknown_tags.push(SOFTWARE_TAG, software.join(" ").into());
         }
         let origin = Text::from(format!("{}:{}", self.node_id, self.listener));
-        requests::call(stream, Some(&origin), &envelope, 0).await.map(drop)
+        if requests::call(stream, Some(&origin), &envelope, 0).await?.error_code == LEADER_IS_FULL.0 {
+            let why = "it has reached ottla.cluster.forwarded.connections.max, or its limit of open files";
+            return Err(io::Error::new(io::ErrorKind::QuotaExceeded, why));
+        }
+        Ok(())
     }
 
     /// Reads the Envelope on the leader.
@@ -224,6 +254,8 @@ async fn run(
             let Some(first) = queue.recv().await else { return Ok(()) };
             due.push_back(first);
         }
+        let counted = route.host.settings().connections().admit_forwarded(route.host.metrics());
+        let _counted = counted.ok_or(io::ErrorKind::QuotaExceeded)?;
         let (leader, stream) = connect(route, client).await?;
         let (source, sink) = tokio::io::split(stream);
         let pending = PendingReplies::default();
@@ -247,19 +279,24 @@ async fn run(
     }
 }
 
-/// Tries until a leader has accepted the client, or for [`CONNECT_TIMEOUT`].
+/// Tries until a leader has accepted or refused the client, or for [`CONNECT_TIMEOUT`].
 async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(NodeAddress, PeerStream)> {
     let mut error = io::Error::from(io::ErrorKind::TimedOut);
     let attempts = async {
+        // The turn includes the pauses, which limits the rate of attempts while there is no leader.
+        let _turn = route.dials.acquire().await;
         loop {
             match try_connect(route, client).await {
-                Ok(connected) => return connected,
+                Ok(connected) => return Some(connected),
                 Err(failure) => error = failure,
+            }
+            if error.kind() == io::ErrorKind::QuotaExceeded {
+                return None;
             }
             tokio::time::sleep(RECONNECT_PAUSE).await;
         }
     };
-    if let Ok(connected) = tokio::time::timeout(CONNECT_TIMEOUT, attempts).await {
+    if let Ok(Some(connected)) = tokio::time::timeout(CONNECT_TIMEOUT, attempts).await {
         return Ok(connected);
     }
     if let Some(suppressed) = route.warnings.admit(Instant::now()) {
@@ -288,9 +325,10 @@ async fn try_connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Resul
     };
     match result {
         Ok(stream) => Ok((leader, stream)),
-        Err(error) => {
-            Err(io::Error::other(format!("the leader at {}:{}: {error}", leader.host, leader.port)))
-        }
+        Err(error) => Err(io::Error::new(
+            error.kind(),
+            format!("the leader at {}:{}: {error}", leader.host, leader.port),
+        )),
     }
 }
 

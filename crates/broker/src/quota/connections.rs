@@ -2,12 +2,15 @@
 //!
 
 use super::meter::{Rate, Windows};
+use crate::observe::metrics::Metrics;
+use crate::observe::reached_limits::Limit;
 use ottla_core::config::{Settings, connections_of_addresses};
 use ottla_sync::{Mutex, RwLock};
 use rustix::process::{Resource, getrlimit};
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -40,6 +43,17 @@ pub(crate) struct ConnectionLimits {
     /// By listener; that without a name is of all listeners.
     rates: Mutex<HashMap<Option<String>, Rate>>,
     begun: Instant,
+    forwarded: Arc<AtomicUsize>,
+}
+
+/// Counts a connection between two nodes that carries the requests of a client, until it is dropped.
+#[derive(Debug)]
+pub(crate) struct ForwardedConnection(Arc<AtomicUsize>);
+
+impl Drop for ForwardedConnection {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
+    }
 }
 
 #[derive(Debug)]
@@ -53,7 +67,12 @@ struct Configured {
 impl ConnectionLimits {
     pub(crate) fn new(settings: &Settings) -> ConnectionLimits {
         let configured = RwLock::new(Arc::new(Configured::of(settings)));
-        ConnectionLimits { configured, rates: Mutex::default(), begun: Instant::now() }
+        ConnectionLimits {
+            configured,
+            rates: Mutex::default(),
+            begun: Instant::now(),
+            forwarded: Arc::default(),
+        }
     }
 
     /// Takes new settings.
@@ -68,10 +87,10 @@ impl ConnectionLimits {
         if open.all >= most {
             return Admission::Rejected(format!("max.connections ({most}) has been reached"));
         }
-        if open.all >= configured.max_by_open_files {
+        if open.all + self.forwarded() >= configured.max_by_open_files {
             return Admission::Rejected(format!(
                 "{} connections are open, which is all that the open file limit allows; raise the hard limit",
-                open.all
+                open.all + self.forwarded()
             ));
         }
         let most = configured.number(Some(listener), "max.connections");
@@ -88,6 +107,29 @@ impl ConnectionLimits {
             ));
         }
         Admission::Served
+    }
+
+    /// Judges a forwarded connection, at either of its ends. These leave a quarter of the descriptors to the node's own
+    /// clients, so that the producers of the replicas cannot lock all groups out of the leader.
+    pub(crate) fn admit_forwarded(&self, metrics: &Metrics) -> Option<ForwardedConnection> {
+        let configured = self.configured();
+        let others = self.forwarded.fetch_add(1, Relaxed);
+        let counted = ForwardedConnection(Arc::clone(&self.forwarded));
+        let clients = metrics.accepted.get().saturating_sub(metrics.closed.get()) as usize;
+        let files = configured.max_by_open_files;
+        let limit = if others + clients.max(files / 4) >= files {
+            Limit::OpenFiles
+        } else if others >= configured.number(None, "ottla.cluster.forwarded.connections.max") {
+            Limit::ForwardedConnections
+        } else {
+            return Some(counted);
+        };
+        metrics.limits.reached(limit, 1);
+        None
+    }
+
+    pub(crate) fn forwarded(&self) -> usize {
+        self.forwarded.load(Relaxed)
     }
 
     /// Counts a connection that was accepted, and returns how long its listener accepts no further one.
@@ -119,11 +161,18 @@ const UNLIMITED: usize = i32::MAX as usize;
 /// File descriptors that connections leave for the log, the runs, the bucket and HTTP, if the limit is four times that.
 const RESERVED_FILES: u64 = 1024;
 
-/// The connections that a limit of open files allows. On a replica, each has another one to the leader.
-fn max_connections(open_files: Option<u64>, is_in_cluster: bool) -> usize {
-    let Some(open_files) = open_files else { return UNLIMITED };
-    let available = open_files - RESERVED_FILES.min(open_files / 4);
-    usize::try_from(if is_in_cluster { available / 2 } else { available }).unwrap_or(UNLIMITED)
+fn reserve(open_files: Option<u64>) -> u64 {
+    open_files.map_or(RESERVED_FILES, |open_files| RESERVED_FILES.min(open_files / 4))
+}
+
+/// The file descriptors that the connections of clients leave to this process.
+pub(crate) fn reserved_files() -> usize {
+    reserve(getrlimit(Resource::Nofile).current) as usize
+}
+
+/// The connections that a limit of open files allows, including forwarded ones.
+fn max_connections(open_files: Option<u64>) -> usize {
+    open_files.and_then(|files| usize::try_from(files - reserve(open_files)).ok()).unwrap_or(UNLIMITED)
 }
 
 impl Configured {
@@ -132,7 +181,7 @@ impl Configured {
         let text = settings.value("max.connections.per.ip.overrides").unwrap_or_default();
         Configured {
             settings: settings.clone(),
-            max_by_open_files: max_connections(getrlimit(Resource::Nofile).current, settings.is_in_cluster()),
+            max_by_open_files: max_connections(getrlimit(Resource::Nofile).current),
             // What is not legal was refused when it was set.
             of_addresses: connections_of_addresses(&text).unwrap_or_default(),
             windows: Windows { count, seconds: f64::from(seconds) },

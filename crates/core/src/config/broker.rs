@@ -171,7 +171,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "max.connections",
         POSITIVE,
         "10000",
-        "the maximum number of open connections. Additional connections are closed immediately",
+        "the maximum number of open connections; the default follows the memory limit. \
+         Additional connections are closed immediately",
     ),
     dynamic(
         "max.connections.per.ip",
@@ -184,6 +185,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         Kind::Text,
         "",
         "per-address overrides of max.connections.per.ip, as a comma-separated list of address:number",
+    ),
+    fixed(
+        "max.incremental.fetch.session.cache.slots",
+        Kind::Int(0, i32::MAX),
+        "1000",
+        "the maximum number of fetch sessions, which may have 30 partitions each on average; the default grows \
+         with the memory limit. Additional consumers fetch without a session",
     ),
     dynamic(
         "message.max.bytes",
@@ -298,6 +306,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
          it is shortened while producers are waiting",
     ),
     fixed(
+        "ottla.cluster.forwarded.connections.max",
+        POSITIVE,
+        "10000",
+        "the maximum number of connections between nodes that carry the requests of a replica's client. The leader \
+         counts those of all replicas. The default grows with the memory limit, and with a given max.connections",
+    ),
+    fixed(
         "ottla.cluster.inline.bytes.per.second",
         Kind::Long(0, i64::MAX),
         "4194304",
@@ -369,14 +384,21 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "whether only the leader reports topic, group and transaction metrics, so that sums across nodes are correct",
     ),
     fixed(
+        "ottla.metrics.series.max",
+        POSITIVE,
+        "5000",
+        "the maximum number of partitions, of groups and of committed offsets that get their own metric series; \
+         the default grows with the memory limit",
+    ),
+    fixed(
         "ottla.producers.max",
         POSITIVE,
         "100000",
         "the maximum number of non-transactional producers that the broker tracks, counting each producer \
-         once per partition. Above this limit, the least recently used are evicted, which is logged once. If \
+         once per partition. Above this limit, the least recently used are evicted. If \
          an evicted producer retries a batch, the batch is appended again, whereas Kafka would detect the \
-         duplicate for a day (producer.id.expiration.ms). Set this higher than the number of producers times \
-         the number of partitions that each writes to",
+         duplicate for a day (producer.id.expiration.ms). The default follows the memory limit, and spares \
+         producers that wrote in the last five minutes while memory is free",
     ),
     fixed(
         "ottla.queued.max.response.bytes",
@@ -468,6 +490,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "the number of time windows, including the current one, used to measure bytes and request time for quotas",
     ),
     fixed("quota.window.size.seconds", POSITIVE, "1", "the length of each quota window, in seconds"),
+    fixed(
+        "socket.listen.backlog.size",
+        POSITIVE,
+        "65535",
+        "the number of connections that may wait to be accepted. Linux caps it at net.core.somaxconn",
+    ),
     fixed("socket.request.max.bytes", POSITIVE, "67108864", "the maximum size of a request"),
     fixed(
         "telemetry.max.bytes",
@@ -585,7 +613,8 @@ mod tests {
         other_defaults.retain(|name| !name.ends_with("store.type"));
         let listed = "group.initial.rebalance.delay.ms listener.security.protocol.map listeners \
                       log.cleaner.dedupe.buffer.size max.connections num.io.threads num.network.threads \
-                      queued.max.request.bytes sasl.enabled.mechanisms socket.request.max.bytes";
+                      queued.max.request.bytes sasl.enabled.mechanisms socket.listen.backlog.size \
+                      socket.request.max.bytes";
         assert_eq!(other_defaults.join(" "), listed);
     }
 

@@ -1,5 +1,7 @@
 //! Divides `ottla.memory.limit.bytes` among the program, its buffers and the stored state (docs/guide/memory.md).
 
+mod growth;
+
 use super::threads::ThreadPlan;
 use std::collections::BTreeMap;
 
@@ -19,6 +21,10 @@ const UNNAMED_BYTES: u64 = 80 * MIB;
 const MIN_QUEUE_BYTES: u64 = MIB;
 /// What requests share besides the one large request by default, in bytes.
 const SHARED_REQUEST_BYTES: u64 = 24 * MIB;
+/// The memory of a non-transactional producer in one partition, in bytes.
+pub(crate) const PRODUCER_BYTES: u64 = 320;
+/// What is set aside for a connection under any limit, in bytes. The rest needs a [larger limit](growth).
+const MIN_CONNECTION_BYTES: u64 = 3 << 10;
 
 const LARGEST_REQUEST: &str = "socket.request.max.bytes";
 const READ_CACHE: &str = "ottla.bucket.read.cache.bytes";
@@ -48,8 +54,8 @@ const BUFFERS: [Buffer; 13] = [
     buffer("ottla.trace.bytes", 1),
     buffer("ottla.tail.max.batches", 32),
     buffer("ottla.adopt.max.batches", 32),
-    buffer("ottla.producers.max", 320),
-    buffer("max.connections", 3 << 10),
+    buffer("ottla.producers.max", PRODUCER_BYTES),
+    buffer("max.connections", MIN_CONNECTION_BYTES),
     Buffer { is_for_cluster: true, ..buffer("ottla.cluster.cache.bytes", 1) },
     Buffer { is_for_cluster: true, ..buffer("ottla.bucket.queued.request.bytes", 1) },
 ];
@@ -116,6 +122,7 @@ impl MemoryPlan {
         };
         let fitting = |key: &str| {
             scaled(if key == QUEUED_REQUESTS { SHARED_REQUEST_BYTES } else { default(key) }, limit)
+                + growth::of(key, limit)
         };
         let largest = given(LARGEST_REQUEST).unwrap_or_else(|| fitting(LARGEST_REQUEST));
         let wanted = |key: &str| match given(key) {
@@ -128,7 +135,10 @@ impl MemoryPlan {
             used.map(|buffer| u128::from(value(buffer.key)) * u128::from(buffer.unit_bytes)).sum()
         };
         // What was given above the defaults shrinks until an eighth of the limit remains for the state.
-        let divisible = u128::from(limit - FIXED_BYTES - threads.bytes() - scaled(UNNAMED_BYTES, limit));
+        let unnamed = scaled(UNNAMED_BYTES, limit)
+            + growth::unbuffered_bytes(limit, process.is_in_cluster)
+            + growth::connection_bytes(limit, wanted("max.connections"));
+        let divisible = u128::from(limit - FIXED_BYTES - threads.bytes() - unnamed);
         let base = |key: &str| wanted(key).min(fitting(key));
         let extra = bytes(&wanted) - bytes(&base);
         let granted = (divisible - u128::from(limit / 8)).saturating_sub(bytes(&base)).min(extra);
@@ -155,6 +165,7 @@ impl MemoryPlan {
         }
         // The ceiling of the state is a quarter higher.
         plan.state = usize::try_from(remaining * 4 / 5).unwrap_or(usize::MAX);
+        plan.values.extend(growth::unbuffered_values(limit, &given, &default));
         let largest = plan.value(LARGEST_REQUEST).unwrap_or(0);
         plan.values.entry(QUEUED_REQUESTS).and_modify(|shared| *shared = shared.saturating_add(largest));
         let is_corrected = |(key, value): &(&str, u64)| given(key).is_some_and(|given| given != *value);

@@ -175,6 +175,11 @@ impl Settings {
         self.given(name).or_else(default).map(str::to_owned)
     }
 
+    /// The value in force of a key that counts something; 0 if it is no such key.
+    pub fn count(&self, name: &str) -> usize {
+        self.value(name).and_then(|text| text.trim().parse().ok()).unwrap_or(0)
+    }
+
     /// The value of a key for one listener: given for the listener and the mechanism, for the listener, or for all,
     /// else its default (S-14).
     pub fn value_for(&self, listener: &str, mechanism: Option<&str>, name: &str) -> Option<String> {
@@ -358,6 +363,22 @@ mod tests {
         assert!(small.memory.corrected.is_empty());
         assert!((16 << 20..32 << 20).contains(&small.memory.state), "{}", small.memory.state);
         assert_eq!(settings(1, &[]).memory, small.memory);
+    }
+
+    #[test]
+    fn the_limits_on_clients_grow_with_memory_unless_they_are_given() {
+        let keys = [
+            "max.connections",
+            "ottla.cluster.forwarded.connections.max",
+            "ottla.producers.max",
+            "max.incremental.fetch.session.cache.slots",
+            "ottla.metrics.series.max",
+        ];
+        let values = |settings: Settings| keys.map(|key| settings.count(key));
+        assert_eq!(values(settings(1024 * MIB, &[])), [10_000, 10_000, 100_000, 1000, 5000]);
+        assert_eq!(values(settings(4096 * MIB, &[])), [27_873, 18_192, 414_572, 10_830, 11_144]);
+        assert_eq!(values(settings(4096 * MIB, &keys.map(|key| (key, 7)))), [7; 5]);
+        assert_eq!(values(settings(4096 * MIB, &[(keys[0], 50_000)]))[..2], [50_000; 2]);
     }
 
     #[test]

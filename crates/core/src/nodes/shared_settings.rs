@@ -15,7 +15,7 @@ const DIGEST_PREFIX: &str = "hmac:";
 
 /// Kafka's keys are shared, unless they begin with one of these: they describe the machine, its capacity or its
 /// certificate. A node is refused if it computes other values than the log has, so the choice of keys must be stable.
-const LOCAL_PREFIXES: [&str; 17] = [
+const LOCAL_PREFIXES: [&str; 19] = [
     "advertised.listeners",
     "broker.",
     "cluster.id",
@@ -25,10 +25,12 @@ const LOCAL_PREFIXES: [&str; 17] = [
     "log.cleaner.dedupe.buffer.size",
     "log.dir",
     "max.connection",
+    "max.incremental.",
     "node.id",
     "num.io.threads",
     "num.network.threads",
     "queued.max.",
+    "socket.listen.",
     "ssl.key.",
     "ssl.keystore.",
     "ssl.truststore.password",

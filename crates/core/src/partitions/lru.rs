@@ -39,7 +39,7 @@ impl ProducerLru {
         leave: usize,
         most: usize,
         known: impl Fn(TopicPartition, ProducerId) -> Option<&'a ProducerState>,
-    ) -> Vec<(TopicPartition, ProducerId)> {
+    ) -> Vec<(Millis, TopicPartition, ProducerId)> {
         let mut found = Vec::new();
         let mut from = Bound::Unbounded;
         for _ in 0..LOOKS {
@@ -50,7 +50,7 @@ impl ProducerLru {
             let (noted, at, producer) = entry;
             match known(at, producer).filter(|state| is_dispensable(state)) {
                 Some(state) if state.last_append == noted => {
-                    found.push((at, producer));
+                    found.push(entry);
                     from = Bound::Excluded(entry);
                 }
                 used => {

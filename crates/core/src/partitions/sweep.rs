@@ -4,16 +4,22 @@ use super::retention::Keep;
 use super::table::PartitionTable;
 use super::{Partition, Partitions};
 use crate::catalog::Catalog;
-use crate::config::TopicSettings;
+use crate::config::{PRODUCER_BYTES, Settings, TopicSettings};
 use crate::effect::Effects;
 use ottla_types::record::{LogStartMoved, ProducersExpired};
 use ottla_types::{Millis, Offset, TopicId, TopicPartition};
+use std::collections::BTreeMap;
 
 /// How often idle producers are looked for (Kafka's interval).
 const PRODUCERS_EVERY: Millis = Millis(600_000);
 
 /// Producers that one tick forgets at most because there are too many: a bound on the size of a step.
 const EVICT_AT_ONCE: usize = 1024;
+
+/// A producer that wrote within this time may still retry a batch: librdkafka's default `message.timeout.ms`.
+const RETRY_TIME: Millis = Millis(300_000);
+/// How often producers are looked at while there are too many, but all are spared.
+const EVICTION_INTERVAL: Millis = Millis(1000);
 
 /// Partitions that one tick searches at most.
 const PARTITIONS_AT_ONCE: usize = 2048;
@@ -70,6 +76,8 @@ impl<F: Fn(TopicPartition, Offset) -> Option<Offset>> ImportedRecords<F> {
 pub(super) struct Sweeps {
     retention: Sweep,
     producers: Sweep,
+    next_eviction: Millis,
+    active_evictions: u64,
 }
 
 /// A search through all partitions, which may take several ticks.
@@ -111,10 +119,9 @@ impl Sweep {
 impl Partitions {
     /// When [`Partitions::tick`] has something to do.
     pub(crate) fn deadline(&self, catalog: &Catalog) -> Millis {
-        if self.has_producers_over(catalog.settings().producers_max) {
-            return Millis(0);
-        }
-        self.sweeps.retention.due.min(self.sweeps.producers.due)
+        let regular = self.sweeps.retention.due.min(self.sweeps.producers.due);
+        let has_too_many = self.has_producers_over(catalog.settings().producers_max);
+        if has_too_many { regular.min(self.sweeps.next_eviction) } else { regular }
     }
 
     /// No idle producer is forgotten before this span is over.
@@ -134,7 +141,6 @@ impl Partitions {
         >,
         out: &mut Effects,
     ) {
-        self.evict_producers(catalog, out);
         let settings = catalog.settings();
         let next = now.after(settings.retention_check_interval);
         self.sweeps.retention.advance(&self.table, now, next, |at, partition| {
@@ -160,14 +166,45 @@ impl Partitions {
 
     /// Forgets the least recently used producers when there are too many. Those with transactions stay: theirs are
     /// bounded by the transactional ids.
-    fn evict_producers(&mut self, catalog: &Catalog, out: &mut Effects) {
-        let most = catalog.settings().producers_max;
-        if !self.has_producers_over(most) {
+    ///
+    /// Unless the limit was given, producers that may still retry can also take half of `free_bytes`.
+    pub(crate) fn evict_producers(
+        &mut self,
+        now: Millis,
+        wall: Millis,
+        settings: &Settings,
+        free_bytes: usize,
+        out: &mut Effects,
+    ) {
+        let most = settings.producers_max;
+        if !self.has_producers_over(most) || now < self.sweeps.next_eviction {
             return;
         }
+        let is_given = settings.given("ottla.producers.max").is_some();
+        let most_active =
+            if is_given { most } else { most.saturating_add(free_bytes / 2 / PRODUCER_BYTES as usize) };
+        let spares_active = !self.has_producers_over(most_active);
+        let limit = if spares_active { most } else { most_active };
+        let table = &self.table;
         // Some more than need be, so that not every new producer costs a record.
-        for (partition, producers) in self.least_recently_used(most - most / 64, EVICT_AT_ONCE) {
+        let oldest = self.lru.least(limit - limit / 64, EVICT_AT_ONCE, |at, id| table.get(at)?.producer(id));
+        let mut by_partition = BTreeMap::<_, Vec<_>>::new();
+        for (last_append, at, producer) in oldest {
+            let is_active = wall.since(last_append) < RETRY_TIME;
+            if is_active && spares_active {
+                self.sweeps.next_eviction = now.after(EVICTION_INTERVAL);
+                break;
+            }
+            self.sweeps.active_evictions += u64::from(is_active);
+            by_partition.entry(at).or_default().push(producer);
+        }
+        for (partition, producers) in by_partition {
             out.append(ProducersExpired { partition, producers });
         }
+    }
+
+    /// How many producers this leader has evicted although they might still retry a batch.
+    pub fn active_evictions(&self) -> u64 {
+        self.sweeps.active_evictions
     }
 }

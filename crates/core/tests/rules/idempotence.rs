@@ -300,3 +300,19 @@ fn timestamps_lie_near_the_brokers_clock() {
     assert_eq!(ask(&mut world, 1, (-1, -1), true), Err(ProduceError::NotItsTime));
     assert_eq!(ask(&mut world, 2, (1_000_000, 1_000_000), true), Err(ProduceError::NotItsTime));
 }
+
+#[test]
+fn the_default_limit_spares_producers_that_may_still_retry() {
+    // The limit is 12,500 here.
+    let mut world = World::with(&[("ottla.memory.limit.bytes", "134217728")]);
+    world.create_topic(1, 1, &[]);
+    for id in 0..13_000 {
+        world.write(at(1, 0), batch(owner(id, 0), 0, 1, false)).unwrap();
+    }
+    let count = |world: &World| world.shard.partitions().get(at(1, 0)).unwrap().producer_count();
+    world.pass(299_000);
+    assert_eq!(world.write(at(1, 0), batch(owner(0, 0), 0, 1, false)), Ok(0));
+    assert_eq!(count(&world), 13_000);
+    world.pass(2000);
+    assert_eq!((count(&world), world.shard.partitions().active_evictions()), (12_305, 0));
+}

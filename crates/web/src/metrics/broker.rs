@@ -97,6 +97,16 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
         "Connections closed immediately because max.connections was reached",
         metrics.turned_away.get(),
     )?;
+    encoder.gauge(
+        "ottla_forwarded_connections",
+        "Open connections between nodes that carry the requests of a replica's client",
+        app.broker.forwarded_connections(),
+    )?;
+    encoder.counters(
+        "ottla_limit_reached",
+        "Forwarded connections, fetch sessions and active producers that a limit has turned away",
+        metrics.limits.counts().map(|(name, count)| (vec![("limit", name.into())], count)),
+    )?;
     let memory = app.broker.memory();
     let budget =
         |name: &'static str, bytes: u64| -> (Labels<'static>, u64) { (vec![("of", name.into())], bytes) };

@@ -13,9 +13,6 @@ use ottla_types::Millis;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The most partitions, groups, and offsets of groups that get series of their own. Of the others, the worst lags
-/// have series too, and the rest is only counted.
-pub(crate) const MAX_SERIES: usize = 5000;
 /// The topics, partitions, groups and offsets after which a piece ends.
 const PIECE: usize = 4000;
 /// The most partitions of which a scrape reads a batch for the lag in seconds, and the longest time for all of them.
@@ -58,7 +55,10 @@ pub(crate) struct ShardFigures {
     pub(crate) acls: usize,
     pub(crate) registry: RegistryCounts,
     pub(crate) delegation_tokens: usize,
-    /// Topics, partitions, groups and offsets beyond [`MAX_SERIES`].
+    /// The most partitions, groups, and offsets of groups that get series of their own. Of the others, the worst lags
+    /// have series too, and the rest is only counted.
+    max_series: usize,
+    /// Topics, partitions, groups and offsets beyond that.
     pub(crate) left_out: usize,
 }
 
@@ -130,12 +130,14 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError>
 impl ShardFigures {
     fn totals(shard: &Shard, now: Millis) -> ShardFigures {
         let ages = shard.transactions().open().map(|one| now.since(one.state().started).0);
+        let max_series = shard.catalog().settings().count("ottla.metrics.series.max");
         ShardFigures {
+            max_series,
             transactional_ids: shard.transactions().count(),
             early_ack_ids: shard
                 .transactions()
                 .permit_holders()
-                .take(MAX_SERIES)
+                .take(max_series)
                 .map(str::to_owned)
                 .collect(),
             open_transactions: shard.transactions().open_count(),
@@ -161,14 +163,14 @@ impl ShardFigures {
             }
             seen += 1 + topic.partitions as usize;
             let index = self.topics.len();
-            if index < MAX_SERIES {
+            if index < self.max_series {
                 self.topics.push(TopicFigures { name: topic.name.clone(), layout: topic.into() });
             } else {
                 self.left_out += 1;
             }
             for (number, partition) in partitions(shard, topic) {
                 self.producers += partition.producer_count();
-                if index >= MAX_SERIES || self.partitions.len() >= MAX_SERIES {
+                if index >= self.max_series || self.partitions.len() >= self.max_series {
                     self.left_out += 1;
                     continue;
                 }
@@ -193,7 +195,7 @@ impl ShardFigures {
                 return Some(listing.group_id.to_owned());
             }
             seen += 1 + listing.members + self.add_lags(shard, listing.group_id);
-            if self.groups.len() >= MAX_SERIES {
+            if self.groups.len() >= self.max_series {
                 self.left_out += 1;
                 continue;
             }
@@ -213,7 +215,7 @@ impl ShardFigures {
         let group = Arc::<str>::from(group_id);
         let is_share = shard.groups().share(group_id).is_some();
         for sum in lag::by_topic(&lags).into_iter().filter(|_| !is_share) {
-            if self.sums.len() < MAX_SERIES {
+            if self.sums.len() < self.max_series {
                 self.sums.push((Arc::clone(&group), sum));
                 continue;
             }
@@ -233,7 +235,7 @@ impl ShardFigures {
                 lag: one.lag,
                 oldest_unread: OldestUnread::in_index(one.log, offset),
             };
-            if self.offsets.len() < MAX_SERIES {
+            if self.offsets.len() < self.max_series {
                 self.offsets.push(figures);
                 continue;
             }

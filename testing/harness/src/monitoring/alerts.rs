@@ -6,6 +6,7 @@ use crate::launch::{Node, Program};
 use crate::{files, process};
 use std::fs::{File, Permissions};
 use std::io;
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
@@ -112,6 +113,20 @@ pub(super) fn stalled_maintenance(program: &Program, name: &str) -> Result<Strin
     let prometheus = deployment.start()?;
     files::write(&deployment.folder.join("store/events/test/run"), "")?;
     expect(&deployment, &prometheus, &["OttlaRewritesFailing"])
+}
+
+/// Each write comes from a new producer, and the topic has more partitions than series.
+pub(super) fn limits(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::one_folder(program, name)?;
+    deployment.cluster.nodes[0].set([
+        ("ottla.producers.max", 1),
+        ("ottla.metrics.series.max", 1),
+        ("max.connections", 20),
+    ]);
+    let prometheus = deployment.start()?;
+    expect(&deployment, &prometheus, &["OttlaLimitReached", "OttlaSeriesLeftOut"])?;
+    let _crowd: Vec<_> = (0..30).map(|_| TcpStream::connect(deployment.cluster.nodes[0].address())).collect();
+    expect(&deployment, &prometheus, &["OttlaConnectionsTurnedAway"])
 }
 
 /// The broker runs in a mount namespace of its own, in which its data is on a small file system. Another

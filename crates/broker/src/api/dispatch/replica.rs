@@ -3,6 +3,7 @@
 use super::any_api::AnyRequest;
 use super::serve::{finish, reply, serve};
 use super::{Call, row};
+use crate::api::metadata::on_replica::{is_faster_on_leader, needs_leader};
 use crate::api::{OnReplica, Outcome, Repeat, produce};
 use crate::context::Role;
 use crate::host::HostError;
@@ -11,7 +12,7 @@ use crate::observe::metrics::{count_as_wait, with_wait_timer};
 use crate::peers::client_library::needs_forwarding;
 use crate::peers::forwarding::Delivery;
 use bytes::Bytes;
-use ottla_wire::messages::ProduceRequest;
+use ottla_wire::messages::{MetadataRequest, ProduceRequest};
 use ottla_wire::{ApiKey, ErrorCode, Message, frame};
 use std::any::Any;
 use std::sync::Arc;
@@ -52,43 +53,23 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) 
         OnReplica::Coordinator if needs_forwarding(call.session.software(), call.row.key) => {
             OnReplica::Forwarded
         }
+        OnReplica::Current
+            if metadata(&*request).is_some_and(|one| is_faster_on_leader(&call.session, one)) =>
+        {
+            OnReplica::Forwarded
+        }
         action => action,
     };
-    if let (OnReplica::Forwarded | OnReplica::ForwardedOneWay, Role::Replica(route)) =
-        (action, &call.ctx.role)
-    {
-        let Some(upstream) = call.session.upstream(route, call.ctx.node_id, &call.ctx.response_budget) else {
-            let why = "the client switched between a password and a delegation token, and must reconnect";
-            return Box::pin(std::future::ready(Reply::Close(why.to_owned())));
-        };
-        let produce = (&*request as &dyn Any).downcast_ref();
-        let route = produce.and_then(|request| produce::Route::choose(&call.ctx, &call.session, request));
-        let replacement = produce.zip(route.as_ref()).and_then(|(request, route)| {
-            produce::upload(&call.ctx, &call.session, route, request, call.version, call.correlation_id)
-        });
-        let may_repeat = call.row.repeat == Repeat::Repeats || produce.is_some_and(produce::is_idempotent);
-        let delivery = match action {
-            OnReplica::ForwardedOneWay => Delivery::OneWay,
-            _ if may_repeat => Delivery::Repeatable,
-            _ => Delivery::Once,
-        };
-        let forwarded = upstream.forward(frame, replacement, delivery);
-        return Box::pin(with_wait_timer(async move {
-            let reply = count_as_wait(forwarded).await;
-            drop(route);
-            if let Some(metrics) = call.ctx.metrics().api(call.row.key) {
-                metrics.forwarded.add(1);
-            }
-            finish(&call, reply).await
-        }));
+    if let OnReplica::Forwarded | OnReplica::ForwardedOneWay = action {
+        return Box::pin(with_wait_timer(forward(&*request, call, frame, action)));
     }
     Box::pin(with_wait_timer(async move {
         match action {
-            OnReplica::Current => {
-                if let Err(gone) = count_as_wait(call.ctx.host.settled()).await {
-                    return finish(&call, Reply::Close(gone.to_string())).await;
-                }
-            }
+            OnReplica::Current => match catch_up(&call, metadata(&*request)).await {
+                Ok(true) => {}
+                Ok(false) => return forward(&*request, call, frame, OnReplica::Forwarded).await,
+                Err(gone) => return finish(&call, Reply::Close(gone.to_string())).await,
+            },
             OnReplica::Coordinator => call.ctx = Arc::new(call.ctx.refusing_with(ErrorCode::NOT_COORDINATOR)),
             OnReplica::Empty => {
                 let empty = reply(Outcome::Send(request.empty_response()), &call);
@@ -96,6 +77,47 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) 
             }
             OnReplica::Local | OnReplica::Forwarded | OnReplica::ForwardedOneWay => {}
         }
+        drop(frame);
         serve(request, call).await
     }))
+}
+
+fn metadata(request: &dyn AnyRequest) -> Option<&MetadataRequest> {
+    (request as &dyn Any).downcast_ref()
+}
+
+/// Waits for a read index, and returns whether this node can answer the request.
+async fn catch_up(call: &Call, metadata: Option<&MetadataRequest>) -> Result<bool, HostError> {
+    count_as_wait(call.ctx.host.settled()).await?;
+    let Some(metadata) = metadata else { return Ok(true) };
+    Ok(!needs_leader(&call.ctx, &call.session, metadata).await?)
+}
+
+/// Queues the request for the leader before it returns, so that requests keep their order.
+fn forward(request: &dyn AnyRequest, call: Call, frame: Bytes, action: OnReplica) -> ReplyFuture {
+    let Role::Replica(route) = &call.ctx.role else { unreachable!("only a replica forwards") };
+    let Some(upstream) = call.session.upstream(route, call.ctx.node_id, &call.ctx.response_budget) else {
+        let why = "the client switched between a password and a delegation token, and must reconnect";
+        return Box::pin(std::future::ready(Reply::Close(why.to_owned())));
+    };
+    let produce = (request as &dyn Any).downcast_ref();
+    let route = produce.and_then(|request| produce::Route::choose(&call.ctx, &call.session, request));
+    let replacement = produce.zip(route.as_ref()).and_then(|(request, route)| {
+        produce::upload(&call.ctx, &call.session, route, request, call.version, call.correlation_id)
+    });
+    let may_repeat = call.row.repeat == Repeat::Repeats || produce.is_some_and(produce::is_idempotent);
+    let delivery = match action {
+        OnReplica::ForwardedOneWay => Delivery::OneWay,
+        _ if may_repeat => Delivery::Repeatable,
+        _ => Delivery::Once,
+    };
+    let forwarded = upstream.forward(frame, replacement, delivery);
+    Box::pin(async move {
+        let reply = count_as_wait(forwarded).await;
+        drop(route);
+        if let Some(metrics) = call.ctx.metrics().api(call.row.key) {
+            metrics.forwarded.add(1);
+        }
+        finish(&call, reply).await
+    })
 }

@@ -4,7 +4,7 @@ use super::Leader;
 use crate::api::Dispatch;
 use crate::limits::FrameBounds;
 use crate::net::{CloseReason, Connection, ConnectionInfo, RequestReader, ResponseWriter};
-use crate::peers::forwarding::ForwardedClient;
+use crate::peers::forwarding::{ForwardedClient, LEADER_IS_FULL};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::PeerRequest;
 use crate::security::listeners::Listener;
@@ -23,6 +23,10 @@ impl Leader {
     ) -> io::Result<()> {
         let client = ForwardedClient::decode(&mut request)?;
         let context = &self.context;
+        let Some(_counted) = context.host.settings().connections().admit_forwarded(context.metrics()) else {
+            let refusal = EnvelopeResponse { error_code: LEADER_IS_FULL.0, ..Default::default() };
+            return request.respond(&mut stream, &refusal).await;
+        };
         let served = context.listeners.iter().find(|listener| listener.name() == &*client.listener);
         let served =
             served.ok_or_else(|| io::Error::other(format!("no listener is named {}", client.listener)))?;
