@@ -13,6 +13,7 @@ pub(crate) mod backlog;
 mod clients;
 pub(crate) mod cluster;
 mod commit_delay;
+pub(crate) mod fleet;
 mod memory_store;
 pub(crate) mod pipeline;
 mod probe;
@@ -32,6 +33,7 @@ pub(crate) fn prepare(work: Work) -> Result<(), String> {
             programs::build_librdkafka("data/perf")
         }
         Work::Pipeline(_) => pipeline::prepare(),
+        Work::Fleet(_) => fleet::prepare(),
         _ => Ok(()),
     }
 }
@@ -52,7 +54,9 @@ pub(crate) fn run(
         Work::Transactions(transactions) => transaction_client.measure(transactions, broker, millis),
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
         Work::Backlog(..) | Work::CatchUp(_) => Err("a backlog has processes of its own".to_owned()),
-        Work::Cluster(_) | Work::Pipeline(_) => Err("a cluster has processes of its own".to_owned()),
+        Work::Cluster(_) | Work::Pipeline(_) | Work::Fleet(_) => {
+            Err("a cluster has processes of its own".to_owned())
+        }
     }
 }
 

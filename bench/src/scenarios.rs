@@ -4,6 +4,7 @@ use crate::scenario::Scenario;
 
 mod backlog;
 mod cluster;
+mod fleet;
 mod headline;
 mod pipeline;
 mod produce;
@@ -18,6 +19,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         produce::sustained(),
         cluster::cluster(),
         pipeline::pipeline(),
+        fleet::fleet(),
         backlog::backlog(),
     ]
 }

@@ -23,6 +23,23 @@ pub(crate) enum Work {
     CatchUp(Client),
     /// An application from end to end, while no other side runs.
     Pipeline(PipelineWork),
+    /// Many clients on three nodes, while no other side runs.
+    Fleet(Fleet),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Fleet {
+    pub(crate) load: FleetLoad,
+    /// The limit of each node.
+    pub(crate) open_files: u32,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum FleetLoad {
+    /// This many consumer groups, through a crash of the leader.
+    Groups(u32),
+    /// This many producers connect to the replicas at once.
+    Wave(u32),
 }
 
 /// A request to a program of e2e/bench/pipeline.

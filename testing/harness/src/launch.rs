@@ -88,6 +88,8 @@ pub struct Node {
     pub(crate) environment: Vec<(&'static str, String)>,
     /// The id of a process in whose network namespace the broker runs.
     pub(crate) namespace: Option<u32>,
+    /// A limit on the open files of the process.
+    pub open_files: Option<u32>,
     /// The address of the bucket's store, by default 127.0.0.1.
     pub(crate) store_host: Ipv4Addr,
     /// The address of the plaintext listener, by default 127.0.0.1.
@@ -124,6 +126,7 @@ impl Node {
             settings: Vec::new(),
             environment: Vec::new(),
             namespace: None,
+            open_files: None,
             store_host: Ipv4Addr::LOCALHOST,
             host: Ipv4Addr::LOCALHOST,
             port: reserved.number,
@@ -183,7 +186,7 @@ impl Node {
     }
 
     /// The output of the latest process.
-    pub(crate) fn output(&self) -> String {
+    pub fn output(&self) -> String {
         let log = std::fs::read(self.log()).unwrap_or_default();
         String::from_utf8_lossy(log.get(self.log_start..).unwrap_or_default()).into_owned()
     }
@@ -194,6 +197,9 @@ impl Node {
             Program::Ottla(binary) => ottla::command(binary, self),
             Program::Kafka => kafka::command(self)?,
         };
+        if let Some(limit) = self.open_files {
+            command = process::with_open_files(limit, &command);
+        }
         if let Some(process_id) = self.namespace {
             command = process::in_namespace(process_id, &command);
         }

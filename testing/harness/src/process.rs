@@ -108,21 +108,27 @@ pub fn command<S: AsRef<OsStr>>(folder: &Path, words: &[S]) -> Result<Command, S
 
 /// The same command in the network namespace of the process with this id.
 pub(crate) fn in_namespace(process_id: u32, command: &Command) -> Command {
-    let mut entered = Command::new("nsenter");
-    entered
-        .arg(format!("--net=/proc/{process_id}/ns/net"))
-        .arg(command.get_program())
-        .args(command.get_args());
+    wrapped("nsenter", &format!("--net=/proc/{process_id}/ns/net"), command)
+}
+
+/// The same command with this soft and hard limit on open files.
+pub(crate) fn with_open_files(limit: u32, command: &Command) -> Command {
+    wrapped("prlimit", &format!("--nofile={limit}"), command)
+}
+
+fn wrapped(wrapper: &str, flag: &str, command: &Command) -> Command {
+    let mut outer = Command::new(wrapper);
+    outer.arg(flag).arg(command.get_program()).args(command.get_args());
     for (name, value) in command.get_envs() {
         match value {
-            Some(value) => entered.env(name, value),
-            None => entered.env_remove(name),
+            Some(value) => outer.env(name, value),
+            None => outer.env_remove(name),
         };
     }
     if let Some(folder) = command.get_current_dir() {
-        entered.current_dir(folder);
+        outer.current_dir(folder);
     }
-    entered
+    outer
 }
 
 /// A running child whose whole process group is killed when this is dropped.
