@@ -33,7 +33,7 @@ pub(crate) fn prepare(work: Work) -> Result<(), String> {
             programs::build_librdkafka("data/perf")
         }
         Work::Pipeline(_) => pipeline::prepare(),
-        Work::Fleet(_) => fleet::prepare(),
+        Work::Fleet(_) | Work::Traffic(_) => fleet::prepare(),
         _ => Ok(()),
     }
 }
@@ -54,7 +54,7 @@ pub(crate) fn run(
         Work::Transactions(transactions) => transaction_client.measure(transactions, broker, millis),
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
         Work::Backlog(..) | Work::CatchUp(_) => Err("a backlog has processes of its own".to_owned()),
-        Work::Cluster(_) | Work::Pipeline(_) | Work::Fleet(_) => {
+        Work::Cluster(_) | Work::Pipeline(_) | Work::Fleet(_) | Work::Traffic(_) => {
             Err("a cluster has processes of its own".to_owned())
         }
     }

@@ -91,7 +91,7 @@ impl Selection {
         text += &format!("cargo xtask bench {} --rounds {}", scenario.name, self.rounds(scenario));
         match scenario.cases[0].work {
             Work::Backlog(..) => text += &format!(" --megabytes {}", self.megabytes),
-            Work::Start(_) | Work::Fleet(_) => {}
+            Work::Start(_) | Work::Fleet(_) | Work::Traffic(_) => {}
             _ => text += &format!(" --seconds {}", self.millis(scenario) as f64 / 1e3),
         }
         text.extend(self.case.iter().map(|case| format!(" --case {case:?}")));
@@ -159,7 +159,12 @@ impl<'a> Runner<'a> {
         };
         if matches!(
             cases[0].work,
-            Work::Cluster(_) | Work::Backlog(..) | Work::CatchUp(_) | Work::Pipeline(_) | Work::Fleet(_)
+            Work::Cluster(_)
+                | Work::Backlog(..)
+                | Work::CatchUp(_)
+                | Work::Pipeline(_)
+                | Work::Fleet(_)
+                | Work::Traffic(_)
         ) {
             self.brokers.clear();
             sides.into_iter().for_each(|side| self.run_alone(scenario, &cases, side, &mut results));
@@ -240,6 +245,7 @@ impl<'a> Runner<'a> {
             Work::Start(start) => self.starts.measure(start, side, other),
             Work::Pipeline(work) => self.pipelines.measure(work, side, millis),
             Work::Fleet(fleet) => measure::fleet::measure(fleet),
+            Work::Traffic(traffic) => measure::fleet::traffic::measure(traffic, side),
             Work::Cluster(work) => self.clusters.measure(work, side, millis),
             Work::Backlog(backlog, reader) => {
                 self.backlogs.measure(backlog, reader, side, 2 * megabytes * 1_000_000)

@@ -25,6 +25,17 @@ pub(crate) enum Work {
     Pipeline(PipelineWork),
     /// Many clients on three nodes, while no other side runs.
     Fleet(Fleet),
+    /// The bytes between the nodes, while no other side runs.
+    Traffic(Traffic),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Traffic {
+    pub(crate) nodes: usize,
+    /// Each node is in a zone of its own.
+    pub(crate) has_zones: bool,
+    pub(crate) write_path: &'static str,
+    pub(crate) max_batch_bytes: u32,
 }
 
 #[derive(Clone, Copy)]

@@ -1,5 +1,7 @@
 //! Three new nodes under the clients of e2e/bench/fleet. A measurement fails if the cluster does not hold them.
 
+pub(crate) mod traffic;
+
 use super::memory_store::MemoryStore;
 use super::worker::Worker;
 use crate::figures::Sample;

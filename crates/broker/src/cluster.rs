@@ -26,6 +26,7 @@ use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::{ClusterKey, PeerListener};
 use crate::peers::requests::{LiveNodes, leader_address};
 use crate::peers::uploads::Uploads;
+use crate::peers::zone_traffic::ZoneMeter;
 use crate::security::listeners::{AdvertisedAddress, ServedListener};
 use leader::NodeAcceptor;
 use monitor::Monitor;
@@ -96,6 +97,7 @@ impl Membership {
         socket: impl Into<PeerListener>,
     ) -> io::Result<Membership> {
         let NodeOptions { key, zone, listeners, internal, settings, health, heard } = options;
+        let key = key.with_meter(zone.clone().map(|zone| ZoneMeter { host: host.clone(), zone }));
         let max_level = settings.cluster_level_max;
         let shared = shared_settings(&settings, &key).map_err(io::Error::other)?;
         let listeners =

@@ -36,6 +36,7 @@ mod replica;
 mod restore;
 mod rewrite;
 mod segment_export;
+pub(crate) mod served_partitions;
 mod shared_shard;
 mod snapshots;
 mod space;

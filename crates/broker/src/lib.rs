@@ -36,7 +36,8 @@ pub use host::randomness::Randomness;
 pub use limits::Limits;
 pub use observe::loggers::{AUDIT_TARGET, LogLevels, Loggers};
 pub use observe::metrics::{
-    ApiMetrics, Counter, JobMetrics, Level, ListenerMetrics, MaintenanceMetrics, Metrics, TopicMetrics,
+    ApiMetrics, Counter, CrossZoneMetrics, JobMetrics, Level, ListenerMetrics, MaintenanceMetrics, Metrics,
+    TopicMetrics,
 };
 pub use observe::node_health::{FaultKind, NodeFault, NodeHealth};
 pub use observe::reached_limits::ReachedLimits;

@@ -39,7 +39,7 @@ pub use protection::{HISTORY, Protections, RETENTION, is_protection};
 pub use security::{SECURITY_KEYS, listener_of_store_key};
 pub use settings::Settings;
 pub use threads::ThreadPlan;
-pub use topic::{CompactionLimits, TopicCompression, TopicSettings};
+pub use topic::{CompactionLimits, TopicCompression, TopicSettings, WritePath};
 pub use topic_key::{NO_EFFECT, TOPIC_KEYS, TopicKey};
 pub use validation::{SchemaValidation, SubjectStrategy};
 
@@ -51,13 +51,13 @@ pub(crate) use memory::PRODUCER_BYTES;
 ///
 /// # Errors
 /// The key is unknown, or the value is not one it takes.
-pub fn check_topic_config(name: &str, value: &str) -> Result<(), ConfigError> {
+pub fn check_topic_config(broker: &Settings, name: &str, value: &str) -> Result<(), ConfigError> {
     let key = topic_key::find(name).ok_or_else(|| ConfigError::UnknownKey(name.to_owned()))?;
     key.kind.check(name, value)?;
-    if name == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true") {
+    if name == "remote.storage.enable" && value.trim().eq_ignore_ascii_case("true") && !broker.has_bucket() {
         let name = name.to_owned();
         let value = value.to_owned();
-        let expected = "false, because this broker has no tiered storage".to_owned();
+        let expected = "false, because this broker has no bucket for tiered storage".to_owned();
         return Err(ConfigError::BadValue { name, value, expected });
     }
     Ok(())

@@ -189,6 +189,13 @@ pub fn open_group(bytes: &[u8]) -> Result<Group<'_>, GroupError> {
     Ok(group)
 }
 
+/// As [`open_group`] without its checks, for a group that comes from the leader's memory and not from a store.
+pub(crate) fn trusted_group(bytes: &[u8]) -> Result<Group<'_>, GroupError> {
+    let header = peek_group(bytes)?;
+    let payload = bytes[GROUP_HEADER..].get(..header.payload as usize).ok_or(GroupError::Short)?;
+    Ok(Group { header, checksum: u32_at(bytes, 0).ok_or(GroupError::Short)?, payload })
+}
+
 impl<'a> Group<'a> {
     /// The entries in order.
     pub fn entries(&self) -> impl Iterator<Item = Entry<'a>> + use<'a> {

@@ -163,6 +163,17 @@ pub(crate) fn read(input: &mut Reader<'_>) -> Result<LogRecord, DecodeError> {
     Ok(record)
 }
 
+/// If the entry ends with the bytes of a batch: their partition and their number. Other entries are not decoded.
+pub(crate) fn batch_in(entry: &[u8]) -> Option<(ottla_types::TopicPartition, usize)> {
+    const BATCH_APPENDED: u8 = 16;
+    match entry.starts_with(&[BATCH_APPENDED]).then(|| decode(entry))?.ok()?.record {
+        LogRecord::Partitions(PartitionRecord::BatchAppended(batch)) => {
+            Some((batch.partition, batch.summary.size as usize))
+        }
+        _ => None,
+    }
+}
+
 /// Reads the entry that [`encode`] and [`patch_batch`] made.
 pub fn decode(entry: &[u8]) -> Result<DecodedRecord, DecodeError> {
     let mut input = Reader::new(entry);

@@ -10,6 +10,7 @@
 //! (tests/slots.rs) run the same code. docs/internals/bucket.md explains why the protocol is safe.
 
 mod bundle;
+mod excerpt;
 mod fence;
 mod follower;
 mod inventory;
@@ -19,6 +20,7 @@ mod timing;
 mod writer;
 
 pub use bundle::{BUNDLE_FOLDER, BundleName, decode_bundle, encode_bundle, next_bundle};
+pub use excerpt::Excerpt;
 pub use fence::{Fence, REACHED_FOLDER, WAL_KEY};
 pub use follower::{Event, Follower, SlotError, groups_of};
 pub use inventory::{Inventory, SlotObject};

@@ -23,4 +23,5 @@ mod replicas;
 mod requests;
 mod settings;
 mod slow_bucket;
+mod traffic;
 mod world;

@@ -169,12 +169,12 @@ impl LogReader {
         Some(self.core.remote.as_ref()?.epoch().client.bucket.properties().throttled_requests)
     }
 
-    /// The next slots of this leader from a position on; none without a bucket.
-    pub fn slots_from(&self, position: LogPosition) -> Vec<crate::remote::NextSlot> {
+    /// The next slots of this leader from a position on; none without a bucket. With a WAL, content is always wanted.
+    pub fn slots_from(&self, position: LogPosition, wants_content: bool) -> Vec<crate::remote::NextSlot> {
         let unread = position.0..self.core.durable();
         self.core
             .slot_store()
-            .map_or_else(Vec::new, |store| store.epoch.slots_from(unread, &self.core.recent))
+            .map_or_else(Vec::new, |store| store.epoch.slots_from(unread, &self.core.recent, wants_content))
     }
 
     /// The number of slots that this leader has written; none unless each of them costs a reader a request.

@@ -6,6 +6,8 @@
 //	produce                  writes one record to every partition
 //	status                   counts the members that hold a partition or have committed a record, and the rebalanced groups
 //	wave CLIENTS             connects producers all at once, and keeps their connections open
+//	stream RATE BATCH        starts to write and read RATE bytes per second, in batches of up to BATCH bytes
+//	report                   describes that stream since the last report
 package main
 
 import (
@@ -43,6 +45,7 @@ func topicName(number int) string { return fmt.Sprintf("fleet-%d", number%topics
 func main() {
 	bootstrap := strings.Split(os.Args[1], ",")
 	var groups []*group
+	var streamed meter
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		var command string
 		var numbers [3]int
@@ -64,6 +67,10 @@ func main() {
 			result = status(groups)
 		case "wave":
 			result = wave(bootstrap, numbers[0])
+		case "stream":
+			stream(bootstrap, numbers[0], numbers[1], &streamed)
+		case "report":
+			result = streamed.report()
 		default:
 			check(fmt.Errorf("unknown command %q", command))
 		}

@@ -54,7 +54,7 @@ use lock::hold;
 use machine::Machine;
 use order::{Fate, Order};
 use ottla_wire::messages::CreateTopicsRequest;
-use ottla_wire::messages::create_topics_request::CreatableTopic;
+use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use place::{DEAD_LETTERS, TABLE, TOPICS};
 use plan::{Plan, ms};
 use random::Random;
@@ -254,7 +254,11 @@ async fn create_topics(world: &Arc<World>, random: &mut Random) {
         configs: match index {
             TABLE => table::configs(&world.plan),
             DEAD_LETTERS => queue::dead_letter_configs(),
-            _ => Vec::new(),
+            _ => Vec::from_iter(world.plan.write_path(index).map(|path| CreatableTopicConfig {
+                name: "ottla.write.path".into(),
+                value: Some(path.into()),
+                ..Default::default()
+            })),
         },
         ..Default::default()
     });

@@ -340,6 +340,12 @@ impl Plan {
         self.seed >= EARLY_ACK_SEEDS
     }
 
+    /// In a third of the clusters, the topics take the paths in turn, so that transactions span them.
+    pub(crate) fn write_path(&self, topic: usize) -> Option<&'static str> {
+        let turn = (self.seed / 3 % 3) as usize + topic;
+        (self.cluster.is_some() && self.seed.is_multiple_of(3)).then_some(["fast", "cheap", "auto"][turn % 3])
+    }
+
     pub(crate) fn has_wal(&self) -> bool {
         (WAL_SEEDS..LATE_BATCHES_SEEDS).contains(&self.seed) || (self.has_early_acks() && self.seed % 4 == 3)
     }

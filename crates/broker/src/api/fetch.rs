@@ -3,6 +3,8 @@
 //!
 //! [`crate::fetch::reading`] plans and reads; this file applies the fetch session and encodes the rows.
 
+mod zones;
+
 use super::common::authorization::TopicChecks;
 use super::common::diagnosis;
 use super::common::subject::Reason;
@@ -61,6 +63,8 @@ async fn respond(
         isolation: super::isolation(request.isolation_level),
     };
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+    let other_zone =
+        (!is_follower && zones::is_elsewhere(ctx, &request.rack_id)).then(|| request.rack_id.clone());
     let FetchTargets { reads, session, is_refused } = match ctx.fetch_sessions.begin(request, version) {
         Ok(targets) => targets,
         Err(error) => {
@@ -76,6 +80,8 @@ async fn respond(
     let (rows, charge) = if reports_takeover(ctx, client, version) {
         let rows = vec![refused(ErrorCode::NOT_LEADER_OR_FOLLOWER); reads.len()];
         (rows, ctx.response_budget.charge(0).await)
+    } else if let Some(rack) = &other_zone {
+        Box::pin(access.read_for_zone(rack, &reads, bounds, max_wait)).await?
     } else {
         access.read(&reads, bounds, Instant::now() + max_wait).await?
     };
@@ -205,6 +211,26 @@ impl FetchAccess<'_> {
             }
         });
         Ok((rows.collect(), charge))
+    }
+
+    /// As [`FetchAccess::read`], for a consumer in another zone. It does not wait if it can name a closer node.
+    async fn read_for_zone(
+        &self,
+        rack: &str,
+        reads: &Arc<Vec<PartitionRead>>,
+        bounds: ReadBounds,
+        max_wait: Duration,
+    ) -> Result<(Vec<PartitionData>, ResponseCharge), AnswerError> {
+        let preferred = zones::preferred_replicas(self.ctx, self.session, rack, reads).await?;
+        let max_wait = if preferred.iter().any(Option::is_some) { Duration::ZERO } else { max_wait };
+        let mark = |(read, preferred): (&PartitionRead, &Option<i32>)| PartitionRead {
+            is_redirected: preferred.is_some(),
+            ..read.clone()
+        };
+        let reads = Arc::new(reads.iter().zip(&preferred).map(mark).collect());
+        let (mut rows, charge) = self.read(&reads, bounds, Instant::now() + max_wait).await?;
+        zones::redirect(self.ctx, &mut rows, &preferred);
+        Ok((rows, charge))
     }
 
     /// Whether the client may read each partition.

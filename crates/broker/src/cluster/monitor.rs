@@ -2,6 +2,7 @@
 
 use super::health::{Event, Health, Report, Verdict};
 use crate::host::Host;
+use crate::host::served_partitions::Wanted;
 use crate::observe::node_health::{NodeHealth, NodeState, NodeStatus};
 use crate::peers::network::ClusterKey;
 use ottla_store::{LogReader, Noticeboard};
@@ -79,6 +80,11 @@ impl Monitor {
         self.noticeboard.has_wal()
     }
 
+    /// On a replica: the partitions whose batches the leader should send.
+    pub(super) fn wanted(&self) -> Wanted {
+        self.host.replica()?.served.wanted(self.host.settings(), self.has_wal())
+    }
+
     /// Sends requests to the bucket. They get a thread of their own, so that they never wait behind clients' reads.
     pub(super) async fn ask_bucket<T: Send + 'static>(
         &self,
@@ -105,16 +111,22 @@ impl Monitor {
         tokio::select! {
             biased;
             never = ticks => never,
-            // Without a WAL, the progress of the log shows whether the bucket works.
-            never = self.probe_bucket(), if self.has_wal() => never,
+            never = self.probe_bucket() => never,
         }
     }
 
     async fn probe_bucket(&self) -> Infallible {
+        let mut has_failed = false;
         loop {
             sleep(PROBE_INTERVAL).await;
+            // Otherwise the progress of the log shows whether the bucket works.
+            let bypasses_bucket = self.has_wal() || self.wanted().is_some();
+            if !(bypasses_bucket || has_failed) {
+                continue;
+            }
             self.observe(Event::ProbeBegun);
             let outcome = self.ask_bucket(Noticeboard::probe).await;
+            has_failed = outcome.is_err();
             self.observe(Event::ProbeEnded(outcome.map_err(|error| error.to_string())));
         }
     }

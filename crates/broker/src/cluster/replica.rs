@@ -16,6 +16,7 @@ use crate::host::Replica;
 use crate::observe::node_health::{FaultKind, NodeFault};
 use crate::peers::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
+use crate::peers::news::NewsReader;
 use crate::peers::requests::{self, in_time};
 use ottla_core::nodes::{ANNOUNCEMENTS_LEVEL, DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
@@ -94,11 +95,12 @@ impl Session<'_> {
             self.admission.send_replace(Some(Err(misfit)));
             return std::future::pending().await;
         }
-        let (mut news, mut indexes) =
+        let (news, indexes) =
             tokio::try_join!(requests::connect(key, leader), requests::connect(key, leader))?;
+        let [mut news, mut indexes] = [news, indexes].map(NewsReader::new);
         // A node that cannot keep up must not appear in Metadata. With a wait, the request needs no lease.
-        follow_once(replica, &mut indexes, Duration::from_millis(1)).await?;
-        let registered_at = self.register(&mut news).await?;
+        follow_once(replica, monitor, &mut indexes, Duration::from_millis(1)).await?;
+        let registered_at = self.register(&mut news.stream).await?;
         catch_up(replica, registered_at).await?;
         let listeners = &self.registration.listeners;
         let id = route.nodes.borrow().iter().find(|node| node.listeners == *listeners).map(|node| node.id);
@@ -109,14 +111,14 @@ impl Session<'_> {
         tracing::info!(id, "joined the cluster as a replica");
         let follow = async {
             loop {
-                follow_once(replica, &mut news, NEWS_WAIT).await?;
+                follow_once(replica, monitor, &mut news, NEWS_WAIT).await?;
                 monitor.observe(Event::SessionAlive);
             }
         };
         tokio::select! {
             biased;
             result = follow => result,
-            result = ask_for_read_indexes(replica, indexes) => result,
+            result = ask_for_read_indexes(replica, monitor, indexes) => result,
             never = repeat(worker, DATA_OBJECTS_LEVEL, || objects::keep_numbers(route, leader)) => match never {},
             never = repeat(worker, DATA_OBJECTS_LEVEL, || worker.take_jobs(key, leader)) => match never {},
             // A write to a WAL takes no longer than an announcement.
@@ -176,8 +178,13 @@ async fn repeat<F: Future<Output = io::Result<Infallible>>>(
 }
 
 /// Asks for news of the log, and applies it up to the reported end.
-async fn follow_once(replica: &Replica, stream: &mut PeerStream, wait: Duration) -> io::Result<()> {
-    let (end, slots) = requests::fetch_end(stream, replica.applied(), wait).await?;
+async fn follow_once(
+    replica: &Replica,
+    monitor: &Monitor,
+    news: &mut NewsReader,
+    wait: Duration,
+) -> io::Result<()> {
+    let (end, slots) = news.fetch_end(replica.applied(), wait, monitor.wanted()).await?;
     replica.replace_next_slots(slots);
     catch_up(replica, end).await
 }
@@ -191,10 +198,14 @@ async fn catch_up(replica: &Replica, end: LogPosition) -> io::Result<()> {
 }
 
 /// One request is in flight for all reads that wait (C-18).
-async fn ask_for_read_indexes(replica: &Replica, mut stream: PeerStream) -> io::Result<Infallible> {
+async fn ask_for_read_indexes(
+    replica: &Replica,
+    monitor: &Monitor,
+    mut news: NewsReader,
+) -> io::Result<Infallible> {
     let mut count = 0;
     loop {
-        let (index, slots) = requests::fetch_end(&mut stream, replica.applied(), Duration::ZERO).await?;
+        let (index, slots) = news.fetch_end(replica.applied(), Duration::ZERO, monitor.wanted()).await?;
         replica.replace_next_slots(slots);
         replica.set_read_index(count, index);
         // The leader closes a connection that is silent.

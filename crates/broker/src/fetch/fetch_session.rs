@@ -249,11 +249,12 @@ impl FetchSession {
         }
     }
 
-    /// Notes a row. Returns whether it is news to the client: data, an error, or a bound that moved.
+    /// Notes a row. Returns whether it is news to the client: data, an error, a closer node, or a bound that moved.
     fn note(&mut self, key: &Key, row: &PartitionData) -> bool {
         let known = self.places.get(key).and_then(|place| self.order.get_mut(place));
         let Some(partition) = known else { return true };
-        let bounds = (row.error_code == 0).then_some((row.high_watermark, row.log_start_offset));
+        let bounds = (row.error_code == 0 && row.preferred_read_replica < 0)
+            .then_some((row.high_watermark, row.log_start_offset));
         let has_data = row.records.as_ref().is_some_and(|records| !records.is_empty());
         let news = has_data || bounds.is_none() || bounds != partition.last_bounds;
         partition.last_bounds = bounds;
@@ -289,6 +290,7 @@ fn partition_read(topic: TopicKey, asked: &FetchPartition) -> PartitionRead {
         from: Offset(asked.fetch_offset),
         max_bytes: u64::try_from(asked.partition_max_bytes).unwrap_or(0),
         leader_epoch: asked.current_leader_epoch,
+        is_redirected: false,
         last_fetched_epoch: asked.last_fetched_epoch,
     }
 }

@@ -129,6 +129,12 @@ impl RecordReader<'_> {
                 (plans, watch) = self.plan(reads, bounds, deadline).await?;
             }
             let partitions = plans.readable_partitions();
+            if let Some(replica) =
+                self.host.replica().filter(|_| self.backlog.is_some() && waited_for.is_none())
+            {
+                let served = reads.iter().zip(&plans.partitions).filter(|(read, _)| !read.is_redirected);
+                replica.served.note_fetch(served.filter_map(|(_, plan)| Some(plan.as_ref().ok()?.0)));
+            }
             // A topic of that name was deleted and created again: what the read waited for has ended.
             let changed = waited_for.as_ref().is_some_and(|before| *before != partitions);
             let watch = match watch.filter(|_| !changed) {

@@ -10,11 +10,12 @@
 
 use super::clock::Clock;
 use super::live_settings::LiveSettings;
+use super::served_partitions::ServedPartitions;
 use super::watch::Watchers;
 use super::{HostError, Message, ReadShard};
 use crate::Metrics;
 use ottla_core::{Effect, Effects, Input, RecordPosition, Shard};
-use ottla_store::{EntryRange, NextSlot, ReplayItem};
+use ottla_store::{EntryRange, Excerpt, NextSlot, ReplayItem};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use ottla_types::LogPosition;
 use ottla_types::record::{CatalogRecord, LogRecord};
@@ -39,7 +40,8 @@ pub(crate) struct Replica {
     news: Mutex<LeaderNews>,
     has_news: Condvar,
     /// The slots that the leader has named last, until the follower takes them.
-    next_slots: Mutex<Vec<NextSlot>>,
+    next_slots: Mutex<Vec<NextSlot<Excerpt>>>,
+    pub(crate) served: ServedPartitions,
 }
 
 struct State {
@@ -95,6 +97,7 @@ impl Replica {
             news: Mutex::default(),
             has_news: Condvar::new(),
             next_slots: Mutex::default(),
+            served: ServedPartitions::default(),
         };
         replica.apply(&[], end);
         replica
@@ -209,7 +212,7 @@ impl Replica {
     }
 
     /// Replaces the slots that the leader has named, and returns the earlier ones.
-    pub(crate) fn replace_next_slots(&self, slots: Vec<NextSlot>) -> Vec<NextSlot> {
+    pub(crate) fn replace_next_slots(&self, slots: Vec<NextSlot<Excerpt>>) -> Vec<NextSlot<Excerpt>> {
         std::mem::replace(&mut self.next_slots.lock(), slots)
     }
 

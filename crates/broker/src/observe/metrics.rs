@@ -64,6 +64,17 @@ impl Level {
     }
 }
 
+/// The bytes that have crossed zones.
+#[derive(Debug, Default)]
+pub struct CrossZoneMetrics {
+    /// Sent by this replica.
+    pub to_leader: Counter,
+    /// Received by this replica.
+    pub from_leader: Counter,
+    /// Records for consumers whose `client.rack` is another zone.
+    pub to_consumers: Counter,
+}
+
 /// Metrics of the broker since it started.
 #[derive(Debug)]
 pub struct Metrics {
@@ -79,6 +90,8 @@ pub struct Metrics {
     pub turned_away: Counter,
     /// What other limits on clients have turned away.
     pub limits: ReachedLimits,
+    /// The traffic between zones.
+    pub cross_zone: CrossZoneMetrics,
     /// Transactions that committed.
     pub committed: Counter,
     /// Transactions that aborted, whether by their producer, by fencing, by timeout or by an administrator.
@@ -234,6 +247,7 @@ impl Metrics {
             closed: Counter::default(),
             turned_away: Counter::default(),
             limits: ReachedLimits::default(),
+            cross_zone: CrossZoneMetrics::default(),
             committed: Counter::default(),
             aborted: Counter::default(),
             early_acks: Counter::default(),

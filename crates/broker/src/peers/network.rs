@@ -1,5 +1,6 @@
 //! The network between the nodes of a cluster: TCP with TLS, or streams in memory that a simulation provides.
 
+use super::zone_traffic::ZoneMeter;
 use crate::security;
 use crate::security::crypto::{DuplexStream, NodeKey};
 use ottla_types::record::NodeAddress;
@@ -23,7 +24,10 @@ pub trait PeerDialer: std::fmt::Debug + Send + Sync {
 
 /// What gives a node access to the other nodes of its cluster.
 #[derive(Clone, Debug)]
-pub struct ClusterKey(Transport);
+pub struct ClusterKey {
+    transport: Transport,
+    meter: Option<Arc<ZoneMeter>>,
+}
 
 #[derive(Clone, Debug)]
 enum Transport {
@@ -39,24 +43,37 @@ impl ClusterKey {
     pub fn new(secret: &[u8; 32]) -> io::Result<ClusterKey> {
         let crypto =
             security::crypto().map_err(|_| io::Error::other("a cluster requires the cargo feature `tls`"))?;
-        crypto.node_key(secret).map(|key| ClusterKey(Transport::Tls(key)))
+        crypto.node_key(secret).map(|key| ClusterKey { transport: Transport::Tls(key), meter: None })
     }
 
     /// For a simulation. Such a node opens no socket and accepts none.
     pub fn in_memory(dialer: Arc<dyn PeerDialer>) -> ClusterKey {
-        ClusterKey(Transport::InMemory(dialer))
+        ClusterKey { transport: Transport::InMemory(dialer), meter: None }
     }
 
     /// What the log holds in place of a secret setting. A simulation has no secret to keep.
     pub(crate) fn digest(&self, text: &str) -> String {
-        match &self.0 {
+        match &self.transport {
             Transport::Tls(key) => key.digest(text),
             Transport::InMemory(_) => format!(":{text}"),
         }
     }
 
+    /// Counts the traffic of the connections that this key opens.
+    pub(crate) fn with_meter(self, meter: Option<ZoneMeter>) -> ClusterKey {
+        ClusterKey { meter: meter.map(Arc::new), ..self }
+    }
+
     pub(crate) async fn connect(&self, address: &NodeAddress) -> io::Result<PeerStream> {
-        match &self.0 {
+        let stream = self.dial(address).await?;
+        Ok(match self.meter.as_ref().filter(|meter| meter.crosses_zones(address)) {
+            Some(meter) => Box::new(meter.count(stream)),
+            None => stream,
+        })
+    }
+
+    async fn dial(&self, address: &NodeAddress) -> io::Result<PeerStream> {
+        match &self.transport {
             Transport::Tls(key) => {
                 let socket = TcpStream::connect((address.host.as_str(), address.port)).await?;
                 socket.set_nodelay(true)?;
@@ -67,7 +84,7 @@ impl ClusterKey {
     }
 
     pub(crate) async fn accept(&self, socket: PeerSocket) -> io::Result<PeerStream> {
-        match (&self.0, socket) {
+        match (&self.transport, socket) {
             (Transport::Tls(key), PeerSocket::Tcp(socket)) => {
                 socket.set_nodelay(true)?;
                 key.accept(socket).await

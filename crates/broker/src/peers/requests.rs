@@ -18,15 +18,11 @@
 //! another meaning than in Kafka.
 
 use super::network::{ClusterKey, PeerStream};
-use bytes::{Buf, BufMut, Bytes, BytesMut};
-use ottla_store::NextSlot;
-use ottla_types::LogPosition;
+use bytes::{BufMut, Bytes, BytesMut};
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::frame::{self, Frame, RequestHeader};
-use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
-use ottla_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
-use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse, FetchRequest, FetchResponse};
-use ottla_wire::{Message, Reader, Records, Request, Response, Text};
+use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse};
+use ottla_wire::{Message, Reader, Request, Response, Text};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,12 +37,6 @@ const PREFIX: usize = 4;
 const MAX_FRAME_BYTES: u32 = 512 << 20;
 /// The memory that a frame gets before its bytes have arrived.
 const FIRST_BUFFER_BYTES: usize = 1 << 20;
-/// The last version of Fetch that names topics.
-const FETCH_VERSION: i16 = 12;
-/// The name of the log in a Fetch. Offsets are log positions, and a replica reads the bucket. In place of records,
-/// the response has the position and the size of each next slot, as two big-endian numbers of 64 bits. With a WAL, a
-/// further partition has the content of each of the first slots.
-const LOG_TOPIC: Text = Text::from_static("__cluster_metadata");
 
 /// The internal address of the leader that the log names.
 pub(crate) fn leader_address(nodes: &[Node]) -> Option<NodeAddress> {
@@ -223,51 +213,6 @@ impl PeerRequest {
         let frame = frame::response(self.header.correlation_id, response, self.header.api_version);
         write_frame(stream, frame.map_err(io::Error::other)?).await
     }
-}
-
-/// Asks for the durable end of the leader's log. The leader answers when that is after `known`, or after `wait`.
-/// Without a wait, the answer is a read index (C-18). Also returns the slots that follow `known`.
-pub(crate) async fn fetch_end(
-    stream: &mut PeerStream,
-    known: LogPosition,
-    wait: Duration,
-) -> io::Result<(LogPosition, Vec<NextSlot>)> {
-    let partitions = vec![FetchPartition { fetch_offset: known.0.cast_signed(), ..Default::default() }];
-    let topics = vec![FetchTopic { topic: LOG_TOPIC, partitions, ..Default::default() }];
-    let request = FetchRequest { max_wait_ms: wait.as_millis() as i32, topics, ..Default::default() };
-    let response = call(stream, None, &request, FETCH_VERSION).await?;
-    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-    let records = |partition: &PartitionData| partition.records.as_ref().map(Records::to_bytes);
-    let log = partitions.next().ok_or(io::ErrorKind::InvalidData)?;
-    let slots = records(log).unwrap_or_default();
-    let slots = slots.chunks_exact(16).map(|mut slot| NextSlot {
-        position: slot.get_u64(),
-        size: slot.get_u64(),
-        content: partitions.next().and_then(records),
-    });
-    Ok((LogPosition(log.high_watermark.cast_unsigned()), slots.collect()))
-}
-
-/// The arguments of [`fetch_end`], on the leader.
-pub(crate) fn fetch_arguments(request: &FetchRequest) -> (LogPosition, Duration) {
-    let log = request.topics.iter().flat_map(|topic| &topic.partitions).next();
-    let known = LogPosition(log.map_or(0, |log| log.fetch_offset.cast_unsigned()));
-    (known, Duration::from_millis(request.max_wait_ms.unsigned_abs().into()))
-}
-
-/// The response to [`fetch_end`].
-pub(crate) fn fetch_response(end: LogPosition, slots: &[NextSlot]) -> FetchResponse {
-    let names: Bytes =
-        slots.iter().flat_map(|slot| [slot.position, slot.size]).flat_map(u64::to_be_bytes).collect();
-    let partition = |records: Bytes| PartitionData {
-        high_watermark: end.0.cast_signed(),
-        records: Some(records.into()),
-        ..Default::default()
-    };
-    let contents = slots.iter().map_while(|slot| slot.content.clone());
-    let partitions = std::iter::once(names).chain(contents).map(partition).collect();
-    let responses = vec![FetchableTopicResponse { topic: LOG_TOPIC, partitions, ..Default::default() }];
-    FetchResponse { responses, ..Default::default() }
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use ottla_core::catalog::{Assignments, Topic};
 use ottla_types::TopicId;
 use ottla_types::record::Node;
 use ottla_wire::{Numbers, Text};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long after its leadership an absent node is named to producers and consumers. librdkafka forgets a coordinator
@@ -106,6 +107,10 @@ impl Brokers {
         absent.filter_map(|node| BrokerEndpoint::of(node, listener)).collect()
     }
 
+    pub(crate) fn rack_of(&self, id: i32) -> Option<&str> {
+        self.all.iter().find(|broker| broker.id == id)?.rack.as_deref()
+    }
+
     pub(crate) fn controller(&self) -> Option<&BrokerEndpoint> {
         self.all.iter().find(|broker| broker.id == self.controller_id)
     }
@@ -145,7 +150,7 @@ impl TopicPlacement<'_> {
     }
 
     /// As many live brokers as were assigned or declared: the assigned ones if the leader is among them, and then those
-    /// that follow the leader by id. Clients send nothing to the others.
+    /// that follow the leader by id, with a broker of each further zone first. Clients send nothing to the others.
     pub fn replicas(&self, partition: i32) -> Numbers<i32> {
         let leader = self.leader(partition);
         let live = self.brokers.all.iter().map(|broker| broker.id);
@@ -156,7 +161,14 @@ impl TopicPlacement<'_> {
         };
         let first = chosen.iter().copied().filter(|id| *id == leader || live.clone().any(|live| live == *id));
         let following = live.clone().filter(|id| *id > leader).chain(live.clone().filter(|id| *id < leader));
-        first.chain(following.filter(|id| !chosen.contains(id))).take(count).collect()
+        let following = following.filter(|id| !chosen.contains(id));
+        if count == 1 || self.brokers.rack_of(leader).is_none() {
+            return first.chain(following).take(count).collect();
+        }
+        let mut zones: BTreeSet<_> = first.clone().map(|id| self.brokers.rack_of(id)).collect();
+        let (in_new_zones, others): (Vec<i32>, Vec<i32>) =
+            following.partition(|id| zones.insert(self.brokers.rack_of(*id)));
+        first.chain(in_new_zones).chain(others).take(count).collect()
     }
 }
 
@@ -230,6 +242,19 @@ mod tests {
         }
         assert_eq!(leaders(&nodes, "zone=a"), leaders(&nodes[..2], ""));
         assert_eq!(leaders(&nodes, "zone=c"), leaders(&nodes, "timezone=b"));
+    }
+
+    #[test]
+    fn three_replicas_are_in_three_zones() {
+        let nodes = Vec::from_iter(
+            ["a", "a", "b", "b", "c", "c"].into_iter().zip(1..).map(|(zone, id)| node(id, zone)),
+        );
+        let brokers = Brokers::of(&nodes, "SSL", "");
+        let topic = TopicLayout { replicas: 3, ..layout(7, 6) };
+        for partition in 0..6 {
+            let replicas = brokers.place(&topic).replicas(partition);
+            assert_eq!(BTreeSet::from_iter(replicas.iter().map(|id| brokers.rack_of(id))).len(), 3);
+        }
     }
 
     #[test]

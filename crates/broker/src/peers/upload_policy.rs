@@ -1,4 +1,5 @@
 //! Decides which Produce requests go into data objects, and how long an object collects them (decision 56).
+//! A topic can choose with `ottla.write.path`. For the others:
 //!
 //! | | without a WAL, on a replica | with a WAL, on every node |
 //! | --- | --- | --- |
@@ -8,7 +9,7 @@
 //! In both cases, large requests go into objects while the log has many bytes of this node in flight.
 
 use super::window::{ProduceWindow, Urgency};
-use ottla_core::config::Settings;
+use ottla_core::config::{Settings, WritePath};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -32,6 +33,7 @@ const LIMITED_FLUSH: Duration = Duration::from_millis(50);
 /// What the decision needs of a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestShape {
+    pub(crate) write_path: WritePath,
     /// Of all batches.
     pub(crate) bytes: usize,
     pub(crate) largest_batch_bytes: usize,
@@ -82,14 +84,27 @@ impl UploadPolicy {
 
     /// Whether the request that `window` has noted last should go into an object.
     pub(super) fn wants(&mut self, now: Instant, request: RequestShape, window: &mut ProduceWindow) -> bool {
+        let announces_writer = request.is_first_write
+            && !self.are_limits_given
+            && self.inline_in_flight_bytes < MAX_INLINE_IN_FLIGHT_BYTES;
+        let wants = match request.write_path {
+            _ if announces_writer => false,
+            WritePath::Fast => false,
+            WritePath::Cheap => request.bytes > 0,
+            WritePath::Auto => self.guess(now, request, window),
+        };
+        if wants {
+            window.last_upload = Some(now);
+        }
+        wants
+    }
+
+    fn guess(&mut self, now: Instant, request: RequestShape, window: &mut ProduceWindow) -> bool {
         let is_large = request.bytes > self.inline_max_bytes;
         // The commit of a small transaction waits for its records.
         let client_waits =
             window.urgency != Urgency::None || request.has_permit || (request.is_transactional && !is_large);
-        let announces_writer = request.is_first_write
-            && !self.are_limits_given
-            && self.inline_in_flight_bytes < MAX_INLINE_IN_FLIGHT_BYTES;
-        let wants = if announces_writer || request.bytes < MIN_REQUEST_BYTES.min(self.inline_max_bytes) {
+        if request.bytes < MIN_REQUEST_BYTES.min(self.inline_max_bytes) {
             false
         } else if self.are_limits_given || !(self.has_wal || client_waits) {
             let is_busy =
@@ -99,11 +114,7 @@ impl UploadPolicy {
             true
         } else {
             self.has_wal && self.is_bulk(now, request, window)
-        };
-        if wants {
-            window.last_upload = Some(now);
         }
-        wants
     }
 
     fn is_bulk(&mut self, now: Instant, request: RequestShape, window: &mut ProduceWindow) -> bool {

@@ -124,7 +124,7 @@ impl Catalog {
             return Err(TopicError::Exists(topic.name.clone()));
         }
         let partitions = self.judge_partitions(topic)?;
-        let configs = judge_configs(&topic.configs)?;
+        let configs = judge_configs(&self.settings, &topic.configs)?;
         TopicSettings::resolve(&self.settings, &configs).check()?;
         Ok(TopicCreated {
             id: topic.id,
@@ -302,7 +302,9 @@ impl Catalog {
         match &change.target {
             ConfigTarget::Topic(name) => {
                 let topic = self.topic_named(name).ok_or_else(|| TopicError::UnknownName(name.clone()))?;
-                let configs = changed(&topic.configs, change, config::check_topic_config)?;
+                let configs = changed(&topic.configs, change, |name, value| {
+                    config::check_topic_config(&self.settings, name, value)
+                })?;
                 TopicSettings::resolve(&self.settings, &configs).check()?;
                 admit(Growth::Existing, config_bytes(&topic.configs), config_bytes(&configs))?;
                 Ok(LogRecord::Catalog(CatalogRecord::TopicConfigured(TopicConfigured {
@@ -399,13 +401,16 @@ fn changed(
     Ok(configs)
 }
 
-fn judge_configs(given: &BTreeMap<String, Option<String>>) -> Result<BTreeMap<String, String>, TopicError> {
+fn judge_configs(
+    broker: &config::Settings,
+    given: &BTreeMap<String, Option<String>>,
+) -> Result<BTreeMap<String, String>, TopicError> {
     let mut configs = BTreeMap::new();
     for (name, value) in given {
         let Some(value) = value else {
             return Err(TopicError::BadConfig(ConfigError::NullValue(name.clone())));
         };
-        config::check_topic_config(name, value)?;
+        config::check_topic_config(broker, name, value)?;
         configs.insert(name.clone(), value.clone());
     }
     Ok(configs)

@@ -132,6 +132,10 @@ impl Settings {
         self.process.is_in_cluster
     }
 
+    pub(super) fn has_bucket(&self) -> bool {
+        self.process.has_bucket
+    }
+
     /// `num.network.threads` and `num.io.threads`, and what follows from them.
     pub fn threads(&self) -> ThreadPlan {
         self.memory.threads
@@ -379,6 +383,17 @@ mod tests {
         assert_eq!(values(settings(4096 * MIB, &[])), [27_873, 18_192, 414_572, 10_830, 11_144]);
         assert_eq!(values(settings(4096 * MIB, &keys.map(|key| (key, 7)))), [7; 5]);
         assert_eq!(values(settings(4096 * MIB, &[(keys[0], 50_000)]))[..2], [50_000; 2]);
+    }
+
+    #[test]
+    fn remote_storage_needs_a_bucket() {
+        for has_bucket in [false, true] {
+            let broker = Settings::default().in_process(Process { has_bucket, ..Process::default() });
+            assert_eq!(
+                crate::config::check_topic_config(&broker, "remote.storage.enable", "true").is_ok(),
+                has_bucket
+            );
+        }
     }
 
     #[test]

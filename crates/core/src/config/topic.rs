@@ -49,6 +49,31 @@ pub struct TopicSettings {
     pub max_decompressed_bytes: i64,
     /// What is checked of the schemas of records.
     pub validation: SchemaValidation,
+    /// How batches reach the bucket of a cluster.
+    pub write_path: WritePath,
+}
+
+/// `ottla.write.path`. A request for several topics takes the greatest of their paths.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WritePath {
+    /// It depends on the traffic.
+    #[default]
+    Auto,
+    /// Through the log, and from the leader to the replicas that serve the partition.
+    Fast,
+    /// Through data objects.
+    Cheap,
+}
+
+impl WritePath {
+    /// Takes a legal value of the key.
+    pub fn named(name: &str) -> WritePath {
+        match name.trim() {
+            "fast" => WritePath::Fast,
+            "cheap" => WritePath::Cheap,
+            _ => WritePath::Auto,
+        }
+    }
 }
 
 /// `compression.type`, with the level that belongs to it.
@@ -124,6 +149,7 @@ impl TopicSettings {
             },
             max_decompressed_bytes: number("max.decompressed.message.bytes"),
             validation: SchemaValidation::resolve(|name| value(broker, configs, name)),
+            write_path: WritePath::named(&value(broker, configs, "ottla.write.path")),
         }
     }
 }

@@ -205,6 +205,14 @@ pub const TOPIC_KEYS: &[TopicKey] = &[
         "whether the full payload of each value must conform to the schema that it references; also applies \
          to keys that are validated",
     ),
+    key(
+        "ottla.write.path",
+        Kind::OneOf(&["auto", "fast", "cheap"]),
+        "auto",
+        None,
+        "how batches reach the bucket of a cluster: fast through the log, cheap through data objects, or auto \
+         depending on the traffic",
+    ),
     ignored("preallocate", Kind::Boolean, "false", Some("log.preallocate")),
     ignored("remote.copy.lag.bytes", Kind::Long(-1, i64::MAX), "-1", Some("log.remote.copy.lag.bytes")),
     ignored("remote.copy.lag.ms", Kind::Long(-1, i64::MAX), "0", Some("log.remote.copy.lag.ms")),
@@ -215,7 +223,7 @@ pub const TOPIC_KEYS: &[TopicKey] = &[
         Kind::Boolean,
         "false",
         None,
-        "must be false, because Ottla has no tiered storage",
+        "can be true if the broker has a bucket, which holds the records of all topics either way",
     ),
     key(
         "retention.bytes",

@@ -16,6 +16,7 @@
 //! knows where its log ends, so its resignation is never void and needs no listing. Nor does the seal that follows
 //! it, because an epoch without a leader never had groups.
 
+use super::excerpt::{Excerpt, split_groups};
 use super::inventory::SlotObject;
 use super::names::Slot;
 use super::seal::Seal;
@@ -46,8 +47,8 @@ enum State {
 /// What a response means to the caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The next groups of the log, verified: see [`groups_of`].
-    Groups(Bytes),
+    /// The next groups of the log. They are whole, unless they come from [`Follower::receive`].
+    Groups(Excerpt),
     /// Another node has begun an epoch.
     NewEpoch,
     /// The slot was free.
@@ -166,14 +167,23 @@ impl Follower {
         if let Some(seal) = Seal::decode(&bytes, self.identity.log_id, slot) {
             return Ok(self.found_seal(seal, false));
         }
-        let mut place = SlotObject { slot, size: bytes.len() as u64 }.start(self.identity.geometry);
-        for group in groups_of(&bytes).map_err(|error| SlotError { slot, reason: error.into() })? {
+        self.receive(&Excerpt::whole(bytes)).map(Some)
+    }
+
+    /// Takes durable groups from the leader, in place of the response to a read.
+    ///
+    /// # Errors
+    /// They do not continue the log.
+    pub fn receive(&mut self, excerpt: &Excerpt) -> Result<Event, SlotError> {
+        let slot = self.slot;
+        let mut place = SlotObject { slot, size: excerpt.size() }.start(self.identity.geometry);
+        for group in excerpt.groups().map_err(|error| SlotError { slot, reason: error.into() })? {
             self.chain.accept(place, &group).map_err(|reason| SlotError { slot, reason })?;
             place = self.chain.end();
         }
         self.slot.position = place;
         self.state = State::Reading;
-        Ok(Some(Event::Groups(bytes)))
+        Ok(Event::Groups(excerpt.clone()))
     }
 }
 
@@ -181,12 +191,6 @@ impl Follower {
 ///
 /// # Errors
 /// A group is damaged.
-pub fn groups_of(mut bytes: &[u8]) -> Result<Vec<Group<'_>>, GroupError> {
-    let mut groups = Vec::new();
-    while groups.is_empty() || !bytes.is_empty() {
-        let group = open_group(bytes)?;
-        bytes = bytes.get(group.header.padded_len() as usize..).unwrap_or_default();
-        groups.push(group);
-    }
-    Ok(groups)
+pub fn groups_of(bytes: &[u8]) -> Result<Vec<Group<'_>>, GroupError> {
+    split_groups(bytes, open_group)
 }

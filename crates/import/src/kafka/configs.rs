@@ -136,7 +136,7 @@ impl Importer {
             configs.retain(|key, value| {
                 let leave_out =
                     |error| self.report.leave_out(format!("{key} of {}", TOPIC.describe(&name)), error);
-                check_topic_config(key, value).map_err(leave_out).is_ok()
+                check_topic_config(&defaults, key, value).map_err(leave_out).is_ok()
             });
             topics.insert(name, configs);
         }

@@ -31,6 +31,8 @@ pub(crate) struct Cluster {
     pub(crate) bucket: MemoryBucket,
     pub(crate) settings: Vec<(&'static str, &'static str)>,
     pub(crate) has_wal: bool,
+    /// Without any, the leader has no slots in memory to send.
+    pub(crate) recent_bytes: usize,
     pub(crate) snapshots: Snapshots,
 }
 
@@ -98,6 +100,7 @@ impl Cluster {
             bucket: MemoryBucket::new(1),
             settings: settings.to_vec(),
             has_wal: false,
+            recent_bytes: 0,
             snapshots: Snapshots::every(1 << 20),
         }
     }
@@ -119,7 +122,7 @@ impl Cluster {
         }
         let bucket = BucketOptions::new(client, NONCE.fetch_add(1 << 32, Relaxed));
         let read_cache = self.settings().io.bucket_read_cache_bytes;
-        let log = Options { segment_size: 1 << 20, recent: 0, read_cache, ..Options::disk() };
+        let log = Options { segment_size: 1 << 20, recent: self.recent_bytes, read_cache, ..Options::disk() };
         let snapshots = self.snapshots;
         let options = HostOptions { settings: self.settings(), log, cluster_id: "A".repeat(22), snapshots };
         let shared = shared_settings(&options.settings, &ClusterKey::new(&[7; 32]).unwrap()).unwrap();
@@ -171,7 +174,7 @@ impl Cluster {
         let served = listener.serve(&settings, advertised.unwrap_or(node.address)).unwrap();
         let options = NodeOptions {
             key: ClusterKey::new(&[7; 32]).unwrap(),
-            zone: None,
+            zone: settings.rack().map(str::to_owned),
             listeners: vec![served.clone()],
             internal: AdvertisedAddress {
                 host: "127.0.0.1".to_owned(),

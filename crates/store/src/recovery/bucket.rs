@@ -16,7 +16,7 @@ use crate::remote::{
 use crate::stats::LogStats;
 use ottla_bucket::{ClockSkew, Object};
 use ottla_disk_format::Identity;
-use ottla_disk_format::slots::{Event, SNAPSHOT_FOLDER, Seal, Slot, SlotObject, Timing};
+use ottla_disk_format::slots::{Event, Excerpt, SNAPSHOT_FOLDER, Seal, Slot, SlotObject, Timing};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -205,7 +205,7 @@ impl LogFollower {
         self.last_slot_read = self.bucket.client.clock.now();
         self.has_seen_leader |= self.has_seen_end && matches!(event, Event::Groups(_));
         match (event, &self.replica) {
-            (Event::Groups(bytes), Some(replica)) => replica.add_groups(slot, bytes),
+            (Event::Groups(content), Some(replica)) => replica.add_groups(slot, content),
             (Event::NewEpoch, _) => {
                 self.epoch_start = self.end();
                 // The leader has resigned a moment ago, so the store cannot have lost a later object yet.
@@ -280,7 +280,7 @@ impl LogFollower {
 
     /// Call this with the result of the leader's [`LogReader::slots_from`]. The follower reads those in parallel.
     /// Only the leader of the current epoch can name a durable slot that was not read yet.
-    pub fn set_next_slots(&mut self, slots: Vec<NextSlot>) {
+    pub fn set_next_slots(&mut self, slots: Vec<NextSlot<Excerpt>>) {
         if slots.is_empty() {
             return;
         }

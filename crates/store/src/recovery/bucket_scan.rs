@@ -10,8 +10,8 @@ use crate::remote::{BucketBlobs, BucketIdentity, Usage, check_claims, execute, l
 use crate::snapshot::{SnapshotSearch, find_newest};
 use ottla_bucket::{Client, LostWrites};
 use ottla_disk_format::slots::{
-    Event, Fence, Follower, LOG_FOLDER, MAX_IN_FLIGHT, Request, Response, Slot, SlotError, SlotObject,
-    groups_of,
+    Event, Excerpt, Fence, Follower, LOG_FOLDER, MAX_IN_FLIGHT, Request, Response, Slot, SlotError,
+    SlotObject,
 };
 use ottla_disk_format::{GROUP_HEADER, Identity, peek_group};
 
@@ -102,7 +102,11 @@ impl BucketScan {
         let client = self.client.clone();
         let mut backoff = client.backoff();
         let event = loop {
-            let response = self.reader.send(&self.follower.request())?;
+            let request = self.follower.request();
+            if let Some(excerpt) = self.reader.take_received(&request) {
+                break self.follower.receive(&excerpt).map_err(damaged)?;
+            }
+            let response = self.reader.send(&request)?;
             if matches!(&response, Response::Object(bytes) if Fence::decode(bytes).is_some()) {
                 return Err(OpenError::Refused(
                     "the log continues in another store: check --wal, or rerun the unfinished `ottla wal \
@@ -117,7 +121,7 @@ impl BucketScan {
             }
         };
         match &event {
-            Event::Groups(bytes) => self.replay_groups(slot, bytes, replay)?,
+            Event::Groups(content) => self.replay_groups(slot, content, replay)?,
             Event::Outdated => return Err(OpenError::Outdated),
             Event::End => self.check_end(slot)?,
             Event::Absent | Event::NewEpoch | Event::Leader => {}
@@ -183,11 +187,11 @@ impl BucketScan {
     fn replay_groups(
         &mut self,
         slot: Slot,
-        bytes: &[u8],
+        content: &Excerpt,
         replay: &mut dyn FnMut(ReplayItem),
     ) -> Result<(), OpenError> {
         let floor = self.snapshot.unwrap_or(0);
-        for group in groups_of(bytes).map_err(|error| damaged(SlotError { slot, reason: error.into() }))? {
+        for group in content.groups().map_err(|error| damaged(SlotError { slot, reason: error.into() }))? {
             for entry in group.entries().filter(|entry| entry.position >= floor) {
                 restore(&mut self.snapshots.newest, entry.position, replay)?;
                 let unreadable = |source| OpenError::Record {

@@ -9,7 +9,7 @@ use crate::reader::LogReader;
 use crate::remote::{BucketBlobs, Epoch, Remote, SlotStore};
 use crate::stats::LogStats;
 use ottla_disk_format::Identity;
-use ottla_disk_format::slots::{Slot, SlotObject};
+use ottla_disk_format::slots::{Excerpt, Slot, SlotObject};
 use ottla_types::LogPosition;
 use ottla_types::record::{LogRecord, PartitionRecord};
 use std::collections::BTreeSet;
@@ -60,13 +60,15 @@ impl ReplicaLog {
         &self.epoch
     }
 
-    /// Makes the content of a slot readable.
-    pub(super) fn add_groups(&self, slot: Slot, bytes: &[u8]) {
-        let object = SlotObject { slot, size: bytes.len() as u64 };
+    /// Makes the content of a slot readable. Batches that the leader has left out are read from the store on demand.
+    pub(super) fn add_groups(&self, slot: Slot, content: &Excerpt) {
+        let object = SlotObject { slot, size: content.size() };
         let geometry = self.core.identity.geometry;
-        let mut buffer = self.core.pool.take(bytes.len());
-        buffer.write(bytes);
-        self.core.recent.push(object.start(geometry), buffer);
+        for (offset, bytes) in content.pieces() {
+            let mut buffer = self.core.pool.take(bytes.len());
+            buffer.write(bytes);
+            self.core.recent.push(object.start(geometry) + offset, buffer);
+        }
         self.epoch.add([object]);
         self.core.begin_at(object.end(geometry));
     }

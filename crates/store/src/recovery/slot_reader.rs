@@ -4,7 +4,7 @@
 use crate::remote::{execute, list_slots};
 use bytes::Bytes;
 use ottla_bucket::{Client, Object, ObjectRead};
-use ottla_disk_format::slots::{LOG_FOLDER, Request, Response, Slot, SlotObject};
+use ottla_disk_format::slots::{Excerpt, LOG_FOLDER, Request, Response, Slot, SlotObject};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 
@@ -27,6 +27,8 @@ pub(super) struct SlotReader {
     backlog: usize,
     is_near_end: bool,
     prefetched: BTreeMap<Slot, Bytes>,
+    /// What the leader has sent.
+    received: BTreeMap<Slot, Excerpt>,
     /// Whether the last response came from `prefetched`.
     was_prefetched: bool,
     /// The snapshots, listed after the download of `prefetched`. So they confirm every seal in it (C-10).
@@ -45,6 +47,7 @@ impl SlotReader {
             listed: listed.into(),
             is_near_end: false,
             prefetched: BTreeMap::new(),
+            received: BTreeMap::new(),
             was_prefetched: false,
             snapshots_after_prefetch: None,
         }
@@ -72,9 +75,17 @@ impl SlotReader {
     }
 
     /// Takes durable groups from the leader in the place of a download.
-    pub(super) fn add_received(&mut self, slot: Slot, content: Bytes) {
-        self.client.bucket.note_durable(Object { key: slot.key(), size: content.len() as u64 });
-        self.prefetched.insert(slot, content);
+    pub(super) fn add_received(&mut self, slot: Slot, content: Excerpt) {
+        self.client.bucket.note_durable(Object { key: slot.key(), size: content.size() });
+        self.received.insert(slot, content);
+    }
+
+    /// The groups that the leader has sent, if the request would download them.
+    pub(super) fn take_received(&mut self, request: &Request) -> Option<Excerpt> {
+        let Request::Read(slot) = request else { return None };
+        self.received = self.received.split_off(slot);
+        self.was_prefetched = false;
+        self.received.remove(slot)
     }
 
     pub(super) fn send(&mut self, request: &Request) -> io::Result<Response> {

@@ -10,7 +10,9 @@ use crate::recent::RecentGroups;
 use bytes::Bytes;
 use ottla_bucket::{Client, LostWrites, ObjectRead, PagedListing};
 use ottla_disk_format::data_object::{DATA_FOLDER, parse_key};
-use ottla_disk_format::slots::{LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome};
+use ottla_disk_format::slots::{
+    Excerpt, LOG_FOLDER, Response, Seal, Slot, SlotObject, SlotWriter, WriteOutcome,
+};
 use ottla_disk_format::{Identity, peek_group};
 use ottla_sync::Mutex;
 use ottla_types::NeededObjects;
@@ -21,19 +23,26 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
 pub(crate) const RUNS_PER_EPOCH: u64 = 1_000_000_000;
 const MAX_NAMED_SLOTS: usize = 32;
-/// With a WAL, a leader sends this many slots to a replica at once, and none after this many bytes.
+/// A leader sends this many slots to a replica at once, and none after this many bytes.
 const MAX_SENT_SLOTS: usize = 1024;
 const MAX_SENT_BYTES: u64 = 8 << 20;
 
 /// A slot that a leader names to a replica.
 #[derive(Clone, Debug)]
-pub struct NextSlot {
+pub struct NextSlot<C = Bytes> {
     /// The position in its key.
     pub position: u64,
     /// In bytes.
     pub size: u64,
-    /// With a WAL: its content, if it is durable and in memory.
-    pub content: Option<Bytes>,
+    /// Its content, if it is durable and in memory, and the replica wants it.
+    pub content: Option<C>,
+}
+
+impl NextSlot {
+    /// As a replica receives it if nothing is left out.
+    pub fn whole(self) -> NextSlot<Excerpt> {
+        NextSlot { position: self.position, size: self.size, content: self.content.map(Excerpt::whole) }
+    }
 }
 
 pub(crate) struct Epoch {
@@ -222,12 +231,17 @@ impl Epoch {
     }
 
     /// The slots of this epoch from the start of `unread` on. The log is durable up to its end.
-    pub(crate) fn slots_from(&self, unread: Range<u64>, recent: &RecentGroups) -> Vec<NextSlot> {
-        let has_wal = self.client.bucket.has_wal();
+    pub(crate) fn slots_from(
+        &self,
+        unread: Range<u64>,
+        recent: &RecentGroups,
+        wants_content: bool,
+    ) -> Vec<NextSlot> {
+        let has_content = wants_content || self.client.bucket.has_wal();
         // A replica files the contents under the epoch that it has reached. If a leader restarts at the same address,
-        // that may be an earlier one, until the replica has read this epoch's first slot from the WAL.
+        // that may be an earlier one, until the replica has read this epoch's first slot from the store.
         let is_in_epoch = unread.start > self.first.position;
-        let mut room = if has_wal && is_in_epoch { MAX_SENT_BYTES } else { 0 };
+        let mut room = if has_content && is_in_epoch { MAX_SENT_BYTES } else { 0 };
         let index = self.index.lock();
         let slots = index.range(unread.start.max(self.first.position)..).map(|(start, object)| {
             let is_sent = room > 0 && *start < unread.end;
@@ -235,7 +249,7 @@ impl Epoch {
             let content = is_sent.then(|| recent.get(*start, object.size as usize)).flatten();
             NextSlot { position: object.slot.position, size: object.size, content }
         });
-        slots.take(if has_wal { MAX_SENT_SLOTS } else { MAX_NAMED_SLOTS }).collect()
+        slots.take(if has_content { MAX_SENT_SLOTS } else { MAX_NAMED_SLOTS }).collect()
     }
 
     /// The segments that are known to have objects, in order.

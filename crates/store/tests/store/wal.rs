@@ -245,7 +245,13 @@ fn c_41_a_replica_misses_the_slots_that_it_has_only_heard_of() {
         client.list("log/", "").unwrap();
         follower.set_reported(Some(log.durable()));
         if has_received {
-            follower.set_next_slots(log.reader().slots_from(follower.end()));
+            follower.set_next_slots(
+                log.reader()
+                    .slots_from(follower.end(), true)
+                    .into_iter()
+                    .map(ottla_store::NextSlot::whole)
+                    .collect(),
+            );
             assert_eq!(follower.read_next(&mut drop).unwrap(), FollowStep::Advanced);
         }
         bucket.sleep(Duration::from_secs(5));
@@ -263,7 +269,14 @@ fn c_41_a_replica_that_hears_of_a_new_epoch_before_it_has_read_the_seal_misses_n
     let first_epoch = follower.epoch();
     let (mut successor, _) = open(process(&bucket, &database)).unwrap();
     write(&mut successor, &[small(1)]);
-    follower.set_next_slots(successor.reader().slots_from(follower.end()));
+    follower.set_next_slots(
+        successor
+            .reader()
+            .slots_from(follower.end(), true)
+            .into_iter()
+            .map(ottla_store::NextSlot::whole)
+            .collect(),
+    );
     while !follower.has_reached(successor.durable()) {
         assert_eq!(follower.read_next(&mut drop).unwrap(), FollowStep::Advanced);
     }

@@ -107,6 +107,13 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
         "Forwarded connections, fetch sessions and active producers that a limit has turned away",
         metrics.limits.counts().map(|(name, count)| (vec![("limit", name.into())], count)),
     )?;
+    let ottla_broker::CrossZoneMetrics { to_leader, from_leader, to_consumers } = &metrics.cross_zone;
+    let traffic = [("to_leader", to_leader), ("from_leader", from_leader), ("to_consumers", to_consumers)];
+    encoder.counters(
+        "ottla_cross_zone_bytes",
+        "Bytes that this node has exchanged with the leader or sent to consumers in another zone",
+        traffic.map(|(name, bytes)| (vec![("traffic", name.into())], bytes.get())),
+    )?;
     let memory = app.broker.memory();
     let budget =
         |name: &'static str, bytes: u64| -> (Labels<'static>, u64) { (vec![("of", name.into())], bytes) };

@@ -50,13 +50,23 @@ impl Cluster {
 
 /// Three nodes for the store on this port of 127.0.0.1. They are not started.
 pub fn nodes(program: &Program, folder: &Path, store_port: u16) -> Result<Vec<Node>, String> {
+    some_nodes(3, program, folder, store_port)
+}
+
+/// As [`nodes`], for any number of them.
+pub fn some_nodes(
+    count: usize,
+    program: &Program,
+    folder: &Path,
+    store_port: u16,
+) -> Result<Vec<Node>, String> {
     let node = |number| {
         let mut node = Node::new(program.clone(), folder.join(format!("node-{number}")))?;
         node.storage = Storage::Bucket(store_port);
         node.flags.push("--http=off".to_owned());
         Ok(node)
     };
-    (1..=3).map(node).collect()
+    (1..=count).map(node).collect()
 }
 
 /// Gives the nodes their WAL, from their next start on.

@@ -18,6 +18,7 @@ use crate::session::{ProduceOrder, Session};
 use crate::work::{self, Pool};
 use bytes::Bytes;
 use ottla_core::catalog::TopicRef;
+use ottla_core::config::WritePath;
 use ottla_core::partitions::ProduceBatch;
 use ottla_store::WriteWaiter;
 use ottla_types::{TopicId, TopicPartition};
@@ -80,6 +81,7 @@ impl Route {
         let novelty = note_partitions(ctx, session, request);
         let early_acks = &ctx.host.settings().early_acks;
         let shape = RequestShape {
+            write_path: write_path(ctx, request),
             bytes: sizes.clone().sum(),
             largest_batch_bytes: sizes.max().unwrap_or(0),
             is_transactional: request.transactional_id.is_some(),
@@ -154,6 +156,14 @@ impl Route {
         }
         Ok(Precedence::Queue(submitted))
     }
+}
+
+fn write_path(ctx: &Context, request: &ProduceRequest) -> WritePath {
+    let topics = request.topic_data.iter().map(|topic| match topic.topic_id.is_zero() {
+        true => TopicRef::Name(String::from(&topic.name)),
+        false => TopicRef::Id(TopicId(topic.topic_id.0)),
+    });
+    topics.map(|topic| ctx.host.settings().batch_rule(&topic).write_path).max().unwrap_or_default()
 }
 
 fn note_partitions(ctx: &Context, session: &Session, request: &ProduceRequest) -> Novelty {

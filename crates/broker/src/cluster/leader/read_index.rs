@@ -2,7 +2,8 @@
 
 use super::Leader;
 use crate::peers::network::PeerStream;
-use crate::peers::requests::{self, PeerRequest};
+use crate::peers::news::Subscription;
+use crate::peers::requests::PeerRequest;
 use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
@@ -18,8 +19,10 @@ impl Leader {
     ) -> io::Result<Infallible> {
         let host = &self.context.host;
         let log = &self.context.reader;
+        let mut subscription = Subscription::default();
         loop {
-            let (known, wait) = requests::fetch_arguments(&request.decode()?);
+            subscription.update(&request.decode()?);
+            let Subscription { known, wait, .. } = subscription;
             if wait.is_zero() {
                 // It returns only within the lease, so no other leader has acknowledged anything (C-16).
                 host.confirm_leadership().await.map_err(io::Error::other)?;
@@ -30,9 +33,7 @@ impl Leader {
                     let _ = timeout(wait, watch.advanced()).await;
                 }
             }
-            request
-                .respond(&mut stream, &requests::fetch_response(log.durable(), &log.slots_from(known)))
-                .await?;
+            request.respond(&mut stream, &subscription.response(log)).await?;
             request = timeout(silence, PeerRequest::read(&mut stream)).await??;
         }
     }

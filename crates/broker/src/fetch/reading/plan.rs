@@ -26,6 +26,8 @@ pub(crate) struct PartitionRead {
     pub(crate) leader_epoch: i32,
     /// The epoch of the last record that the client has; -1 if it names none.
     pub(crate) last_fetched_epoch: i32,
+    /// Another node serves the records, so only the bounds of the partition are read.
+    pub(crate) is_redirected: bool,
 }
 
 impl PartitionRead {
@@ -39,6 +41,7 @@ impl PartitionRead {
             max_bytes,
             leader_epoch: -1,
             last_fetched_epoch: -1,
+            is_redirected: false,
         }
     }
 }
@@ -190,7 +193,10 @@ impl Planner {
         let (at, partition) = find(shard, read)?;
         let plan =
             partition.read_range(read.from..end, self.left.min(read.max_bytes), self.total == 0, isolation);
-        let plan = plan.map_err(ReadError::OutOfRange)?;
+        let mut plan = plan.map_err(ReadError::OutOfRange)?;
+        if read.is_redirected {
+            clear(&mut plan);
+        }
         // Counting costs time for each batch, so it ends when the read has enough.
         let wanted = read.max_bytes.min(min_bytes.saturating_sub(self.plans.readable));
         if wanted > 0 {

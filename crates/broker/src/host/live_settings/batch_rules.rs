@@ -2,7 +2,7 @@
 
 use ottla_core::Shard;
 use ottla_core::catalog::TopicRef;
-use ottla_core::config::{SchemaValidation, TopicCompression, TopicSettings};
+use ottla_core::config::{SchemaValidation, TopicCompression, TopicSettings, WritePath};
 use ottla_sync::RwLock;
 use ottla_types::record::CatalogRecord;
 use ottla_types::{Millis, TimestampType, TopicId};
@@ -24,6 +24,7 @@ pub(crate) struct BatchRule {
     pub(crate) time_bounds: Option<(Millis, Millis)>,
     /// What is checked of the schemas of records.
     pub(crate) validation: SchemaValidation,
+    pub(crate) write_path: WritePath,
 }
 
 impl BatchRule {
@@ -44,6 +45,7 @@ impl BatchRule {
             time_bounds: (settings.timestamp_type == TimestampType::CreateTime)
                 .then_some((settings.timestamp_before_max, settings.timestamp_after_max)),
             validation: settings.validation,
+            write_path: settings.write_path,
         }
     }
 }

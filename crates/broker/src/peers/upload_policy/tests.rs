@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 
 const MS: Duration = Duration::from_millis(1);
 const SMALL_BATCHES: RequestShape = RequestShape {
+    write_path: WritePath::Auto,
     bytes: 12 << 14,
     largest_batch_bytes: 1 << 14,
     is_transactional: false,
@@ -12,6 +13,7 @@ const SMALL_BATCHES: RequestShape = RequestShape {
     is_first_write: false,
 };
 const LARGE_BATCH: RequestShape = RequestShape {
+    write_path: WritePath::Auto,
     bytes: 1_000_000,
     largest_batch_bytes: 1_000_000,
     is_transactional: false,
@@ -128,4 +130,15 @@ fn an_urgent_client_shortens_the_flush_unless_it_is_given() {
     assert_eq!(times(policy(true, &[])), [250, 50, 20]);
     assert_eq!(times(policy(true, &[("ottla.cluster.flush.ms", "250")])), [250; 3]);
     assert_eq!(policy(true, &[]).urgent_time(now, Urgency::Blocked), Some(now));
+}
+
+#[test]
+fn the_write_path_of_a_topic_overrides_every_guess() {
+    for (has_wal, request) in
+        [false, true].into_iter().flat_map(|wal| [(wal, SMALL_BATCHES), (wal, LARGE_BATCH)])
+    {
+        let inline =
+            |write_path| inline_percent(policy(has_wal, &[]), RequestShape { write_path, ..request }, 5, 10);
+        assert_eq!([WritePath::Fast, WritePath::Cheap].map(inline), [100, 0]);
+    }
 }

@@ -1,7 +1,10 @@
 //! The requests of a cluster with the default configuration, under a steady load of many producers that is spread
 //! evenly over the nodes.
 
+mod traffic;
+
 use super::Requests;
+use ottla_core::config::WritePath;
 use ottla_disk_format::slots::Timing;
 
 const MIB: f64 = (1 << 20) as f64;
@@ -51,6 +54,8 @@ pub(super) struct Load {
     pub(super) request_bytes: f64,
     pub(super) nodes: f64,
     pub(super) zones: f64,
+    pub(super) write_path: WritePath,
+    pub(super) groups: f64,
     pub(super) put_seconds: f64,
     pub(super) producers_wait: bool,
     /// None unless all records are in transactions.
@@ -65,12 +70,22 @@ impl Load {
     /// The bytes a second that a node writes to data objects, if it writes any.
     fn uploaded_by_node(&self) -> f64 {
         let share = self.bytes_per_second / self.nodes;
+        match self.write_path {
+            WritePath::Fast => return 0.0,
+            WritePath::Cheap => return share,
+            WritePath::Auto => {}
+        }
         if self.producers_wait && !self.has_wal {
             return (share - INLINE_IN_FLIGHT_BYTES / self.put_seconds).max(0.0);
         }
         let is_bulk =
             share > INLINE_BYTES_PER_SECOND && (!self.has_wal || self.request_bytes > LARGE_BATCH_BYTES);
         if is_bulk { share } else { 0.0 }
+    }
+
+    /// Whether the leader sends the log to the replicas, which otherwise read it from the bucket.
+    fn is_pushed(&self) -> bool {
+        self.has_wal || (self.write_path == WritePath::Fast && self.groups > 0.0)
     }
 
     /// The bytes per second that merges copy. A second merge is rare, and is left out.
@@ -113,9 +128,17 @@ impl Load {
         let runs_per_job = replicas.clamp(1.0, JOB_BYTES / BUFFER_BYTES);
         let rows = [
             ("log", "put", groups),
-            ("log, read by replicas", "get", groups * replicas),
+            ("log, read by replicas", "get", if self.is_pushed() { 0.0 } else { groups * replicas }),
             ("copy of the WAL", "put", bundles),
-            ("health checks", "get", if has_wal { nodes * HEALTH_CHECKS_PER_SECOND } else { 0.0 }),
+            (
+                "health checks",
+                "get",
+                if self.is_pushed() {
+                    (replicas + f64::from(has_wal)) * HEALTH_CHECKS_PER_SECOND
+                } else {
+                    0.0
+                },
+            ),
             ("data objects", "put", objects),
             // In one zone, the consumers of a partition use the node of its producers, which has the object in memory.
             ("data objects, read in other zones", "get", objects * (nodes - nodes / zones.min(nodes))),
@@ -158,6 +181,8 @@ mod tests {
             request_bytes: 100.0,
             nodes,
             zones: 1.0,
+            write_path: WritePath::Auto,
+            groups: 1.0,
             put_seconds: 0.2,
             producers_wait: false,
             transactions_per_second: None,
@@ -212,6 +237,19 @@ mod tests {
     fn waiting_producers_cost_overlapping_slots_instead_of_objects() {
         let load = Load { producers_wait: true, ..load(50.0, 3.0) };
         assert_eq!(["log", "data objects"].map(|purpose| rate(purpose, &load).round()), [30.0, 0.0]);
+    }
+
+    #[test]
+    fn a_fast_topic_crosses_zones_twice_and_a_cheap_one_hardly_at_all() {
+        let crossings = |write_path, zones| {
+            let load = Load { write_path, zones, request_bytes: 1e6, ..load(9.0, 3.0) };
+            (load.traffic().iter().map(|one| one.bytes_per_second).sum::<f64>() / 1e6).round()
+        };
+        assert_eq!(
+            [WritePath::Fast, WritePath::Auto, WritePath::Cheap].map(|path| crossings(path, 3.0)),
+            [12.0, 6.0, 0.0]
+        );
+        assert_eq!(crossings(WritePath::Fast, 1.0), 0.0);
     }
 
     #[test]

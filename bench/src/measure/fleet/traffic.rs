@@ -1,0 +1,123 @@
+//! Counts the bytes between the leader and its replicas in a proxy, under a steady stream of records.
+
+use super::{LIMIT, STORE_DELAY, ask, start_clients};
+use crate::figures::Sample;
+use crate::measure::memory_store::MemoryStore;
+use crate::measure::relay;
+use crate::sides::Side;
+use crate::system;
+use crate::work::Traffic;
+use ottla_harness::launch::postgres::Pair;
+use ottla_harness::launch::{Node, Program, cluster, ottla};
+use ottla_harness::{files, process};
+use std::io;
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::thread::{sleep, spawn};
+use std::time::Duration;
+
+const BYTES_PER_SECOND: u32 = 6_000_000;
+/// Until then, the group has formed and its members have found their nodes.
+const WARM_UP: Duration = Duration::from_secs(10);
+const MEASURED: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+struct Counts {
+    to_leader: AtomicU64,
+    from_leader: AtomicU64,
+}
+
+fn start_proxy(leader: SocketAddr, counts: Arc<Counts>) -> io::Result<SocketAddr> {
+    let listener = TcpListener::bind(process::local(0))?;
+    let address = listener.local_addr()?;
+    let copy = |from: &TcpStream, to: &TcpStream, count: &AtomicU64| {
+        relay::copy(from, to, |bytes| _ = count.fetch_add(bytes.len() as u64, Relaxed))
+    };
+    spawn(move || {
+        for replica in listener.incoming().flatten() {
+            let counts = Arc::clone(&counts);
+            spawn(move || {
+                let leader = TcpStream::connect(leader)?;
+                std::thread::scope(|scope| {
+                    scope.spawn(|| copy(&leader, &replica, &counts.from_leader));
+                    copy(&replica, &leader, &counts.to_leader)
+                })
+            });
+        }
+    });
+    Ok(address)
+}
+
+pub(crate) fn measure(work: Traffic, side: Side) -> Result<Sample, String> {
+    let store = MemoryStore::start(STORE_DELAY).map_err(|error| error.to_string())?;
+    let folder = files::fresh_folder("bench/fleet")?;
+    let database = (side == Side::Wal).then(|| Pair::start(&folder)).transpose()?;
+    let mut nodes = cluster::some_nodes(work.nodes, &Program::Ottla(ottla::binary()), &folder, store.port)?;
+    database.iter().for_each(|pair| cluster::use_postgres(&mut nodes, pair));
+    let counts = Arc::<Counts>::default();
+    let internal = process::local(nodes[0].reserve_port()?);
+    let proxy = start_proxy(internal, Arc::clone(&counts)).map_err(|error| error.to_string())?;
+    nodes[0].flags.extend([format!("--listen-internal={internal}"), format!("--advertise-internal={proxy}")]);
+    for (zone, node) in nodes.iter_mut().enumerate() {
+        node.set(work.has_zones.then_some(("broker.rack", zone)));
+        node.start()?;
+    }
+    let outcome = observe(work, &nodes, &counts);
+    nodes.iter_mut().rev().for_each(Node::kill);
+    let mut sample = outcome?;
+    if work.has_zones {
+        let crossed =
+            ["to_leader", "from_leader", "client_crossed"].iter().filter_map(|name| sample.get(name)).sum();
+        sample.add("crossed", crossed);
+        sample.add("predicted", predict(work, side, &sample)?);
+    }
+    Ok(sample)
+}
+
+fn observe(work: Traffic, nodes: &[Node], counts: &Counts) -> Result<Sample, String> {
+    let mut create = Command::new(ottla::binary());
+    create.args(["topic", "create", "stream", "--partitions=6", "-b", &cluster::bootstrap(nodes)]);
+    create.arg(format!("--replication-factor={}", nodes.len().min(3)));
+    process::output(create.arg(format!("--config=ottla.write.path={}", work.write_path)), LIMIT)?;
+    let mut clients = start_clients(nodes)?;
+    clients.ask(&format!("stream {BYTES_PER_SECOND} {}", work.max_batch_bytes), "done", LIMIT)?;
+    sleep(WARM_UP);
+
+    let leader = nodes[0].process().ok_or("the leader does not run")?.id();
+    let take = || [&counts.to_leader, &counts.from_leader].map(|count| count.swap(0, Relaxed) as f64);
+    ask(&mut clients, "report")?;
+    take();
+    let cpu = system::cpu_seconds(leader)?;
+    sleep(MEASURED);
+    let mut sample = ask(&mut clients, "report")?;
+    let [to_leader, from_leader] = take();
+    sample.add("to_leader", to_leader);
+    sample.add("from_leader", from_leader);
+    sample.add("leader_cpu", system::cpu_seconds(leader)? - cpu);
+    let [produced, consumed] = ["bytes", "consumed"].map(|name| sample.get(name).unwrap_or_default());
+    if consumed < 0.9 * produced || cluster::leader(nodes) != Some(0) {
+        return Err(format!("the stream was interrupted: {consumed} of {produced} bytes have arrived"));
+    }
+    Ok(sample)
+}
+
+/// The bytes that `ottla cost` expects for the measured rate and batch size. The proxy does not see those to the WAL.
+fn predict(work: Traffic, side: Side, sample: &Sample) -> Result<f64, String> {
+    let [bytes, seconds, batches] =
+        ["bytes", "seconds", "requests"].map(|name| sample.get(name).unwrap_or_default());
+    let mut cost = Command::new(ottla::binary());
+    cost.args(["cost", "--json", "--zones=3", "--waiting-producers", "--write-path", work.write_path]);
+    cost.args([format!("--rate={:.0}", bytes / seconds), format!("--request-bytes={:.0}", bytes / batches)]);
+    cost.arg(format!("--put-ms={}", STORE_DELAY.as_millis()))
+        .args((side == Side::Wal).then_some("--with-wal"));
+    let estimate: serde_json::Value =
+        serde_json::from_str(&process::output(&mut cost, LIMIT)?).map_err(|error| error.to_string())?;
+    let rows = estimate["traffic"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|row| row["purpose"] != "log, sent to the WAL");
+    Ok(seconds * rows.filter_map(|row| row["bytes_per_second"].as_f64()).sum::<f64>())
+}

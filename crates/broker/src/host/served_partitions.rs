@@ -1,0 +1,60 @@
+//! The partitions that consumers read from a replica. The leader sends it only their batches (C-50).
+
+use super::live_settings::LiveSettings;
+use ottla_core::catalog::TopicRef;
+use ottla_core::config::WritePath;
+use ottla_sync::Mutex;
+use ottla_types::TopicPartition;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A partition counts as served for this long after its last Fetch began.
+const SERVED_TIME: Duration = Duration::from_secs(30);
+/// How soon an expiry or a new `ottla.write.path` takes effect.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The partitions whose batches a replica wants. None if it reads the whole log from the bucket instead.
+pub(crate) type Wanted = Option<Arc<BTreeSet<TopicPartition>>>;
+
+#[derive(Debug, Default)]
+pub(crate) struct ServedPartitions(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    last_fetched: BTreeMap<TopicPartition, Instant>,
+    wanted: Wanted,
+    /// When `wanted` was computed. None if a partition has been added since.
+    refreshed: Option<Instant>,
+}
+
+impl ServedPartitions {
+    pub(crate) fn note_fetch(&self, partitions: impl Iterator<Item = TopicPartition>) {
+        let now = Instant::now();
+        let mut state = self.0.lock();
+        for partition in partitions {
+            if state.last_fetched.insert(partition, now).is_none() {
+                state.refreshed = None;
+            }
+        }
+    }
+
+    /// Reading the bucket costs no traffic between zones. So without a WAL, only a fast topic is worth any batches. The
+    /// replica then downloads no slots, and wants the batches of its other topics too, except those of cheap ones.
+    pub(crate) fn wanted(&self, settings: &LiveSettings, has_wal: bool) -> Wanted {
+        let now = Instant::now();
+        let mut state = self.0.lock();
+        if state.refreshed.is_none_or(|time| now - time >= REFRESH_INTERVAL) {
+            state.refreshed = Some(now);
+            state.last_fetched.retain(|_, time| now - *time < SERVED_TIME);
+            let path =
+                |partition: &TopicPartition| settings.batch_rule(&TopicRef::Id(partition.topic)).write_path;
+            let served = state.last_fetched.keys().copied();
+            let wants_any = has_wal || served.clone().any(|partition| path(&partition) == WritePath::Fast);
+            state.wanted =
+                wants_any.then(|| Arc::new(served.filter(|one| path(one) != WritePath::Cheap).collect()));
+        }
+        state.wanted.clone()
+    }
+}

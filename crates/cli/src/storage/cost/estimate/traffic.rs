@@ -1,0 +1,51 @@
+//! The bytes that cross zones if nodes and clients are spread evenly, and each client uses a node in its own zone.
+//! `cargo xtask bench fleet` compares this with a count on the wire.
+
+use super::super::Traffic;
+use super::Load;
+
+/// A forwarded Produce and its response, apart from the batch, with the framing of TLS.
+const REQUEST_BYTES: f64 = 170.0;
+/// What replaces a batch that is in a data object.
+const REFERENCE_BYTES: f64 = 97.0;
+/// A batch's record in the log, apart from the batch.
+const ENTRY_BYTES: f64 = 100.0;
+/// A replica's request for news of the log, and a response that names one slot.
+const NEWS_BYTES: f64 = 260.0;
+/// A replica's health reports, each with a handshake, and its requests for jobs and numbers.
+const IDLE_BYTES_PER_SECOND: f64 = 2000.0;
+/// About one slot for each commit of the database.
+const WAL_SLOTS_PER_SECOND: f64 = 1000.0;
+
+impl Load {
+    pub(in super::super) fn traffic(&self) -> Vec<Traffic> {
+        // The share of the nodes that are not in the leader's zone.
+        let remote = 1.0 - 1.0 / self.zones.min(self.nodes);
+        let remote_replicas = remote * self.nodes;
+        let batches = self.bytes_per_second / self.request_bytes;
+        let uploaded = self.uploaded_by_node() * self.nodes;
+        let logged = self.bytes_per_second - uploaded;
+        let slots = match self.requests().iter().find(|one| one.purpose == "log") {
+            Some(puts) => puts.per_second,
+            None => batches.min(WAL_SLOTS_PER_SECOND),
+        };
+        let forwarded = logged + uploaded / self.request_bytes * REFERENCE_BYTES + batches * REQUEST_BYTES;
+        // Each group reads a partition in one of the zones, and a zone receives a batch once.
+        let reading_zones = (self.zones.min(self.nodes) - 1.0) * (1.0 - remote.powf(self.groups));
+        let pushed = logged * reading_zones + batches * ENTRY_BYTES * remote_replicas;
+        let rows = [
+            ("producers' requests to the leader", remote * forwarded),
+            ("log, sent to replicas", if self.is_pushed() { pushed } else { 0.0 }),
+            ("coordination", remote_replicas * (slots * NEWS_BYTES + IDLE_BYTES_PER_SECOND)),
+            (
+                "log, sent to the WAL",
+                if self.has_wal { remote * (logged + batches * ENTRY_BYTES) } else { 0.0 },
+            ),
+        ];
+        let row = |(purpose, bytes_per_second): (&str, f64)| Traffic {
+            purpose: purpose.to_owned(),
+            bytes_per_second,
+        };
+        rows.into_iter().map(row).filter(|row| row.bytes_per_second > 0.0).collect()
+    }
+}
