@@ -12,7 +12,8 @@ use super::upload_policy::{RequestShape, UploadPolicy};
 use super::window::ProduceWindow;
 use crate::host::Host;
 use bytes::Bytes;
-use ottla_core::config::Settings;
+use ottla_core::catalog::TopicRef;
+use ottla_core::config::{Settings, WritePath};
 use ottla_store::{DataObjects, OBJECT_CAPACITY};
 use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::{ObjectAddress, TopicPartition};
@@ -69,6 +70,8 @@ struct State {
 struct OpenObject {
     requests: Vec<(Vec<KeyedBatch>, oneshot::Sender<Placement>)>,
     bytes: usize,
+    /// It has a batch of a cheap topic, so it is written however small it is.
+    is_cheap: bool,
     /// The time of its earliest timer.
     due: Option<Instant>,
 }
@@ -181,6 +184,8 @@ impl Uploads {
         window: &Mutex<ProduceWindow>,
     ) -> oneshot::Receiver<Placement> {
         let bytes = batches.iter().map(|(_, batch)| batch.len()).sum::<usize>();
+        let path = |(at, _): &KeyedBatch| self.host.settings().batch_rule(&TopicRef::Id(at.topic)).write_path;
+        let is_cheap = batches.iter().any(|batch| path(batch) == WritePath::Cheap);
         let (sender, receiver) = oneshot::channel();
         let now = Instant::now();
         let mut state = self.state();
@@ -192,6 +197,7 @@ impl Uploads {
         window.last_object = Some(state.cuts);
         state.policy.is_collecting = true;
         state.open.bytes += bytes;
+        state.open.is_cheap |= is_cheap;
         state.open.requests.push((batches, sender));
         drop(window);
         drop(state);
@@ -219,7 +225,7 @@ impl Uploads {
         state.cuts += 1;
         state.policy.is_collecting = false;
         let object = Some(std::mem::take(&mut state.open))
-            .filter(|object| object.bytes > state.policy.inline_max_bytes)?;
+            .filter(|object| object.is_cheap || object.bytes > state.policy.inline_max_bytes)?;
         let number = state.block.next()?;
         state.in_use.insert(number, Instant::now());
         state.policy.last_upload = Some(Instant::now());
