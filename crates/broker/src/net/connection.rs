@@ -268,6 +268,7 @@ where
         while !self.stopping && self.queue.front().is_some_and(|next| self.may_begin(&next.bytes)) {
             let Some(InboundRequest { bytes, mut charge, received }) = self.queue.pop_front() else { break };
             self.overlap = self.handler.overlap(&bytes);
+            self.reset.note_request(&bytes);
             let repeatable = self.handler.may_repeat(&self.session, &bytes).then(|| bytes.clone());
             let recording = received.and_then(|at| self.record(at, &bytes));
             let mut memory = FREE_MEMORY;

@@ -5,13 +5,14 @@
 //! records. All clients retry after a reset. But TCP sends a reset only once, and a client that misses it waits for its
 //! timeout. So an established connection gets the end of the stream, which TCP repeats.
 
+use ottla_wire::ApiKey;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
-/// The most responses before that to a client's first real request: two to ApiVersions, and three of a login.
-const MAX_GREETINGS: usize = 5;
+/// What precedes a client's first real request.
+const GREETINGS: [ApiKey; 3] = [ApiKey::API_VERSIONS, ApiKey::SASL_HANDSHAKE, ApiKey::SASL_AUTHENTICATE];
 
 /// Decides how one socket is closed. Clones share the decision. The default never resets.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +21,7 @@ pub(super) struct Reset(Option<Arc<Decision>>);
 #[derive(Debug, Default)]
 struct Decision {
     is_wanted: AtomicBool,
+    greetings: AtomicUsize,
     responses: AtomicUsize,
 }
 
@@ -36,6 +38,14 @@ impl Reset {
         }
     }
 
+    pub(super) fn note_request(&self, frame: &[u8]) {
+        if let Some(decision) = &self.0
+            && GREETINGS.iter().any(|key| frame.starts_with(&key.0.to_be_bytes()))
+        {
+            decision.greetings.fetch_add(1, Relaxed);
+        }
+    }
+
     pub(super) fn count_responses(&self, count: usize) {
         if let Some(decision) = &self.0 {
             decision.responses.fetch_add(count, Relaxed);
@@ -45,7 +55,7 @@ impl Reset {
     /// Must be called before the socket is closed. Returns whether closing it resets the connection.
     pub(super) fn prepare_close(&self, socket: &TcpStream) -> bool {
         let Some(decision) = &self.0 else { return false };
-        let is_young = decision.responses.load(Relaxed) <= MAX_GREETINGS;
+        let is_young = decision.responses.load(Relaxed) <= decision.greetings.load(Relaxed);
         #[expect(deprecated, reason = "only a linger above zero blocks a thread")]
         let is_reset = (is_young && decision.is_wanted.load(Relaxed)) || socket.set_linger(None).is_err();
         is_reset

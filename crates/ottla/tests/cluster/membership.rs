@@ -175,9 +175,15 @@ async fn a_leader_that_has_resigned_redirects_requests_to_a_coordinator_and_show
     assert_eq!(peer.call(&heartbeat, 3).await.error_code, ErrorCode::NOT_COORDINATOR.0);
     let end = EndTxnRequest { transactional_id: "t".into(), ..Default::default() };
     assert_eq!(peer.call(&end, 3).await.error_code, ErrorCode::NOT_COORDINATOR.0);
-    peer.send(&FindCoordinatorRequest { key: "g".into(), ..Default::default() }, 3).await;
-    let error = peer.receive::<FindCoordinatorRequest>(3).await.unwrap_err();
-    assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset);
+    // Only a client that has had no real response needs a reset, which TCP would not repeat if it were lost.
+    let mut greeted = leader.connect().await;
+    greeted.call(&ApiVersionsRequest::default(), 2).await;
+    for (mut peer, ending) in
+        [(peer, std::io::ErrorKind::UnexpectedEof), (greeted, std::io::ErrorKind::ConnectionReset)]
+    {
+        peer.send(&FindCoordinatorRequest { key: "g".into(), ..Default::default() }, 3).await;
+        assert_eq!(peer.receive::<FindCoordinatorRequest>(3).await.unwrap_err().kind(), ending);
+    }
 }
 
 #[tokio::test]
