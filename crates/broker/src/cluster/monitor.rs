@@ -2,7 +2,7 @@
 
 use super::health::{Event, Health, Report, Verdict};
 use crate::host::Host;
-use crate::host::served_partitions::Wanted;
+use crate::host::served_partitions::WantedPartitions;
 use crate::observe::node_health::{NodeHealth, NodeState, NodeStatus};
 use crate::peers::network::ClusterKey;
 use ottla_store::{LogReader, Noticeboard};
@@ -81,7 +81,7 @@ impl Monitor {
     }
 
     /// On a replica: the partitions whose batches the leader should send.
-    pub(super) fn wanted(&self) -> Wanted {
+    pub(super) fn wanted(&self) -> WantedPartitions {
         self.host.replica()?.served.wanted(self.host.settings(), self.has_wal())
     }
 

@@ -16,7 +16,7 @@ const SERVED_TIME: Duration = Duration::from_secs(30);
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The partitions whose batches a replica wants. None if it reads the whole log from the bucket instead.
-pub(crate) type Wanted = Option<Arc<BTreeSet<TopicPartition>>>;
+pub(crate) type WantedPartitions = Option<Arc<BTreeSet<TopicPartition>>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct ServedPartitions(Mutex<State>);
@@ -24,7 +24,7 @@ pub(crate) struct ServedPartitions(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     last_fetched: BTreeMap<TopicPartition, Instant>,
-    wanted: Wanted,
+    wanted: WantedPartitions,
     /// When `wanted` was computed. None if a partition has been added since.
     refreshed: Option<Instant>,
 }
@@ -42,7 +42,7 @@ impl ServedPartitions {
 
     /// Reading the bucket costs no traffic between zones. So without a WAL, only a fast topic is worth any batches. The
     /// replica then downloads no slots, and wants the batches of its other topics too, except those of cheap ones.
-    pub(crate) fn wanted(&self, settings: &LiveSettings, has_wal: bool) -> Wanted {
+    pub(crate) fn wanted(&self, settings: &LiveSettings, has_wal: bool) -> WantedPartitions {
         let now = Instant::now();
         let mut state = self.0.lock();
         if state.refreshed.is_none_or(|time| now - time >= REFRESH_INTERVAL) {

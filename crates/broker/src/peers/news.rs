@@ -6,7 +6,7 @@
 
 use super::network::PeerStream;
 use super::requests::call;
-use crate::host::served_partitions::Wanted;
+use crate::host::served_partitions::WantedPartitions;
 use bytes::{Buf, BufMut, Bytes};
 use ottla_store::{Excerpt, LogReader, NextSlot};
 use ottla_types::{LogPosition, TopicId, TopicPartition};
@@ -48,7 +48,7 @@ impl NewsReader {
         &mut self,
         known: LogPosition,
         wait: Duration,
-        wanted: Wanted,
+        wanted: WantedPartitions,
     ) -> io::Result<(LogPosition, Vec<NextSlot<Excerpt>>)> {
         let partitions = vec![FetchPartition { fetch_offset: known.0.cast_signed(), ..Default::default() }];
         let topics = vec![FetchTopic { topic: LOG_TOPIC, partitions, ..Default::default() }];

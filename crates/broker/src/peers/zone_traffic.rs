@@ -26,17 +26,17 @@ impl ZoneMeter {
             .any(|node| node.internal.as_ref() == Some(address) && is_elsewhere(node))
     }
 
-    pub(super) fn count<S>(&self, stream: S) -> Counted<S> {
-        Counted { stream, host: self.host.clone() }
+    pub(super) fn count<S>(&self, stream: S) -> CountedStream<S> {
+        CountedStream { stream, host: self.host.clone() }
     }
 }
 
-pub(super) struct Counted<S> {
+pub(super) struct CountedStream<S> {
     stream: S,
     host: Host,
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Counted<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for CountedStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -49,7 +49,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Counted<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Counted<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for CountedStream<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let poll = Pin::new(&mut self.stream).poll_write(cx, bytes);
         if let Poll::Ready(Ok(written)) = poll {
