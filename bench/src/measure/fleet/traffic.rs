@@ -108,7 +108,7 @@ fn predict(work: Traffic, side: Side, sample: &Sample) -> Result<f64, String> {
     let [bytes, seconds, batches] =
         ["bytes", "seconds", "requests"].map(|name| sample.get(name).unwrap_or_default());
     let mut cost = Command::new(ottla::binary());
-    cost.args(["cost", "--json", "--zones=3", "--waiting-producers", "--write-path", work.write_path]);
+    cost.args(["cost", "--json", "--zones=3", "--write-path", work.write_path]);
     cost.args([format!("--rate={:.0}", bytes / seconds), format!("--request-bytes={:.0}", bytes / batches)]);
     cost.arg(format!("--put-ms={}", STORE_DELAY.as_millis()))
         .args((side == Side::Wal).then_some("--with-wal"));

@@ -6,8 +6,11 @@ use super::Load;
 
 /// A forwarded Produce and its response, apart from the batch, with the framing of TLS.
 const REQUEST_BYTES: f64 = 170.0;
-/// What replaces a batch that is in a data object.
-const REFERENCE_BYTES: f64 = 97.0;
+/// What replaces a batch that is in a data object, and its row in the response. Producers that wait for an object put
+/// several batches into a request, so the rest of the request hardly counts.
+const REFERENCE_BYTES: f64 = 135.0;
+/// The references to one object arrive together, and share slots of a WAL. This is fitted to the benchmark.
+const REFERENCES_PER_SLOT: f64 = 2.0;
 /// A batch's record in the log, apart from the batch.
 const ENTRY_BYTES: f64 = 100.0;
 /// A replica's request for news of the log, and a response that names one slot.
@@ -25,11 +28,13 @@ impl Load {
         let batches = self.bytes_per_second / self.request_bytes;
         let uploaded = self.uploaded_by_node() * self.nodes;
         let logged = self.bytes_per_second - uploaded;
+        let references = uploaded / self.request_bytes;
+        let requests = batches - references;
         let slots = match self.requests().iter().find(|one| one.purpose == "log") {
             Some(puts) => puts.per_second,
-            None => batches.min(WAL_SLOTS_PER_SECOND),
+            None => (requests + references / REFERENCES_PER_SLOT).min(WAL_SLOTS_PER_SECOND),
         };
-        let forwarded = logged + uploaded / self.request_bytes * REFERENCE_BYTES + batches * REQUEST_BYTES;
+        let forwarded = logged + references * REFERENCE_BYTES + requests * REQUEST_BYTES;
         // Each group reads a partition in one of the zones, and a zone receives a batch once.
         let reading_zones = (self.zones.min(self.nodes) - 1.0) * (1.0 - remote.powf(self.groups));
         let pushed = logged * reading_zones + batches * ENTRY_BYTES * remote_replicas;
