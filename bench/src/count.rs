@@ -28,7 +28,7 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<(), String> {
     process::install_package("valgrind")?;
     let root = process::root();
-    process::build_simulator_and_counter()?;
+    process::build_counter()?;
     let mut list = read(&std::fs::read_to_string(root.join(FILE)).unwrap_or_default())?;
     let mut moved = Vec::new();
     println!("{:<24} {:>12} {:>12}", "path", "committed", "now");

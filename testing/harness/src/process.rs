@@ -89,10 +89,10 @@ pub fn install_package(package: &str) -> Result<(), String> {
     run(&root, &["apt-get", "install", "-y", "-qq", "--no-install-recommends", package])
 }
 
-/// Builds `release/ottla-sim` and `release/examples/count` with one command, so that they share their libraries.
-pub fn build_simulator_and_counter() -> Result<(), String> {
+/// Builds `release/examples/count`. Its libraries have the simulator's features, as they had for the committed counts.
+pub fn build_counter() -> Result<(), String> {
     // With several units per crate, unrelated edits would move functions between them and change the counts.
-    let line = "cargo build --release --quiet -p ottla-sim -p ottla-broker --bin ottla-sim --example count \
+    let line = "cargo build --release --quiet -p ottla-sim -p ottla-broker --example count \
                 --config profile.release.package.ottla-broker.codegen-units=1 \
                 --config profile.release.package.ottla-core.codegen-units=1";
     run(&root(), &line.split(' ').collect::<Vec<_>>())

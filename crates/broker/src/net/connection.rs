@@ -253,10 +253,10 @@ where
                 self.deadline = Some(Instant::now() + self.limits.stop_grace);
                 Ok(())
             }
-            () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
+            () = reached(deadline), if deadline.is_some() => {
                 Err(CloseReason::Normal(OUT_OF_TIME))
             }
-            () = unmuted(&*self.handler, self.unmutes, muted.unwrap_or_else(Instant::now)), if muted.is_some() => {
+            () = unmuted(&*self.handler, self.unmutes, muted), if muted.is_some() => {
                 self.muted_until = None;
                 Ok(())
             }
@@ -476,8 +476,16 @@ async fn read<R>(state: &mut ReadState<R>) -> (RequestReader<R>, Result<NextRequ
     }
 }
 
+/// `select!` also evaluates its disabled branches, so this creates its timer only when it is polled.
+async fn reached(deadline: Option<Instant>) {
+    if let Some(deadline) = deadline {
+        sleep_until(deadline).await;
+    }
+}
+
 /// Waits until a mute ends: at its time, or because connections that are muted may go on.
-async fn unmuted(handler: &impl RequestHandler, unmutes: u64, until: Instant) {
+async fn unmuted(handler: &impl RequestHandler, unmutes: u64, until: Option<Instant>) {
+    let Some(until) = until else { return };
     while handler.unmutes() == unmutes && Instant::now() < until {
         sleep_until(until.min(Instant::now() + UNMUTE_INTERVAL)).await;
     }

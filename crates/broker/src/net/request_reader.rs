@@ -275,6 +275,10 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
 
     /// Reads until the buffer holds `goal` bytes. `whole` is the size of the frame, for the error text.
     async fn fill(&mut self, goal: usize, whole: usize) -> Result<(), ReadError> {
+        // A small request usually arrives whole, and then needs no timer.
+        if self.buffer.len() >= goal {
+            return Ok(());
+        }
         let stall = self.limits.read_stall;
         let pressed = stall.min(PRESSED_STALL);
         let mut waited = Duration::ZERO;

@@ -106,13 +106,12 @@ impl SegmentFiles {
 
     /// Opens a segment in use.
     pub(crate) fn segment(&self, number: u64) -> io::Result<Arc<dyn MediumFile>> {
-        let name = segment_name(number);
         match self.table().live.get(&number) {
-            None => return Err(not_found(&name)),
+            None => return Err(not_found(&segment_name(number))),
             Some(Some(open)) => return Ok(Arc::clone(open)),
             Some(None) => {}
         }
-        let file = self.medium.open(&name)?;
+        let file = self.medium.open(&segment_name(number))?;
         self.table().keep(number, &file);
         Ok(file)
     }
