@@ -97,14 +97,14 @@ async fn the_slots_of_earlier_leaders_count_towards_the_next_snapshot() {
     let mut second = cluster.node().await;
     let mut peer = first.connect().await;
     create(&mut peer).await;
-    for _ in 0..1500 {
+    for _ in 0..750 {
         produced(&peer.call(&produce(10), 9).await).unwrap();
     }
     first.gate.close();
     cluster.promote(&mut second).await;
     let mut peer = second.connect().await;
     assert!(!has_snapshot());
-    for _ in 0..600 {
+    for _ in 0..300 {
         produced(&peer.call(&produce(10), 9).await).unwrap();
     }
     eventually(async || has_snapshot()).await;

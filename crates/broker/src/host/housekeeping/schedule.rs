@@ -10,8 +10,8 @@ const LARGE: u64 = 1 << 20;
 const SPACING: u64 = 20;
 /// Bytes of log for each adopted batch: ten times its size in a snapshot. This also holds before the first snapshot.
 const SPACING_PER_ADOPTED: u64 = 450;
-/// A node that starts downloads this many slots in about a second.
-const MAX_REPLAYED_SLOTS: u64 = 2000;
+/// A node that starts downloads this many slots in about a second at 50 ms per request. One page lists them.
+const MAX_REPLAYED_SLOTS: u64 = 1000;
 /// Writing this many bytes of a snapshot is worth sparing such a node one slot.
 const BYTES_PER_SLOT: u64 = 4096;
 /// The time between snapshots that free segments although the log has grown little.
@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn many_small_slots_make_a_snapshot_due() {
         let when = Snapshots::every(256 << 20);
-        for (size, slots) in [(5000, 2000), (400 << 20, 102_400)] {
+        for (size, slots) in [(5000, 1000), (400 << 20, 102_400)] {
             let is_due = |slots| Progress { size, slots, grown: 0, ..BUSY }.is_due(when);
             assert_eq!([is_due(slots - 1), is_due(slots)], [false, true]);
         }
