@@ -60,6 +60,8 @@ pub(crate) struct Session {
     last_commit: Arc<Mutex<Option<(String, Instant)>>>,
     /// The client knows of the takeovers up to this time: it has connected then, or a Fetch has reported one.
     informed_at: Arc<Mutex<Instant>>,
+    /// When a Fetch from another zone last found no closer replica.
+    pub(crate) no_closer_replica_at: Arc<Mutex<Option<Instant>>>,
 }
 
 /// What the Produce requests of one connection share. They overlap, and outlive the connection.
@@ -96,6 +98,7 @@ impl Session {
             origin: None,
             produces: Arc::default(),
             last_commit: Arc::default(),
+            no_closer_replica_at: Arc::default(),
             informed_at: Arc::new(Mutex::new(Instant::now())),
         }
     }

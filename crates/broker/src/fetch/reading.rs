@@ -170,8 +170,13 @@ impl RecordReader<'_> {
         deadline: Instant,
     ) -> Result<(Plans, Option<Watch>), HostError> {
         let may_wait = Instant::now() < deadline && !reads.is_empty();
-        // Records that do not fit into the budget are left for the next request.
-        let bounds = ReadBounds { max_bytes: bounds.max_bytes.min(self.budget.most()), ..bounds };
+        // Records that do not fit into the budget are left for the next request, so nothing waits for them.
+        let most = self.budget.most();
+        let bounds = ReadBounds {
+            max_bytes: bounds.max_bytes.min(most),
+            min_bytes: bounds.min_bytes.min(most),
+            ..bounds
+        };
         let (plans, watch) = if reads.len() > PIECE_PARTITIONS {
             Box::pin(self.plan_in_pieces(reads, bounds, may_wait)).await?
         } else if let Some(planned) = self.host.try_peek(|shard, watchers| {

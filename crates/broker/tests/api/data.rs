@@ -384,3 +384,21 @@ async fn pipelined_batches_of_one_producer_stay_in_order() {
         assert_eq!((part.error_code, part.base_offset), (0, expected));
     }
 }
+
+#[tokio::test]
+async fn a_fetch_does_not_wait_for_more_than_its_response_can_hold() {
+    let server = broker(&[]).await;
+    let mut peer = Peer::connect(&server).await;
+    let id = create(&mut peer, &[]).await;
+    let mut batch = BatchBuilder::new(Compression::None);
+    batch.push(&NewRecord { timestamp: 0, key: None, value: Some(&vec![0; 1_000_000]), headers: &[] });
+    let batch = batch.build().unwrap();
+    for _ in 0..15 {
+        assert_eq!(produce(&mut peer, 12, id, batch.clone()).await.error_code, 0);
+    }
+    let mut request =
+        FetchRequest { min_bytes: 20_000_000, max_wait_ms: i32::MAX, ..fetch_request(id, 12, 0) };
+    request.topics[0].partitions[0].partition_max_bytes = 24_000_000;
+    let response = tokio::time::timeout(std::time::Duration::from_secs(120), peer.call(&request, 12)).await;
+    assert!((1..15).contains(&batches(&only(response.unwrap())).len()));
+}

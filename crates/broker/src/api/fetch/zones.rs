@@ -9,6 +9,11 @@ use ottla_core::Shard;
 use ottla_wire::Records;
 use ottla_wire::messages::fetch_response::PartitionData;
 use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A placement takes time for each partition of the topic, so a search without a result is not repeated at every Fetch.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Whether both the consumer and this node of a cluster name a zone, and not the same one.
 pub(super) fn is_elsewhere(ctx: &Context, rack: &str) -> bool {
@@ -27,6 +32,9 @@ pub(super) async fn preferred_replicas(
     reads: &[PartitionRead],
 ) -> Result<Vec<Option<i32>>, HostError> {
     let mut preferred = vec![None; reads.len()];
+    if session.no_closer_replica_at.lock().is_some_and(|time| time.elapsed() < SEARCH_INTERVAL) {
+        return Ok(preferred);
+    }
     let brokers = ctx.brokers(session);
     if brokers.all.iter().all(|broker| broker.rack.as_deref() != Some(rack)) {
         return Ok(preferred);
@@ -49,6 +57,7 @@ pub(super) async fn preferred_replicas(
                 .find(|id| brokers.rack_of(*id) == Some(rack));
         }
     }
+    *session.no_closer_replica_at.lock() = preferred.iter().all(Option::is_none).then(Instant::now);
     Ok(preferred)
 }
 
