@@ -19,9 +19,13 @@ use std::thread::{sleep, spawn};
 use std::time::Duration;
 
 const BYTES_PER_SECOND: u32 = 6_000_000;
-/// Until then, the group has formed and its members have found their nodes.
-const WARM_UP: Duration = Duration::from_secs(10);
-const MEASURED: Duration = Duration::from_secs(10);
+/// Until then, the group has formed, its members have found their nodes, and the leader has stopped sending batches
+/// to the nodes that they used at first.
+const WARM_UP: Duration = Duration::from_secs(40);
+const MEASURED: Duration = Duration::from_secs(20);
+/// The most bytes per byte produced: from the leader to its replicas, and between zones for a cheap topic.
+const MAX_SENT: f64 = 1.2;
+const MAX_CHEAP_CROSSED: f64 = 0.05;
 
 #[derive(Default)]
 struct Counts {
@@ -72,6 +76,14 @@ pub(crate) fn measure(work: Traffic, side: Side) -> Result<Sample, String> {
             ["to_leader", "from_leader", "client_crossed"].iter().filter_map(|name| sample.get(name)).sum();
         sample.add("crossed", crossed);
         sample.add("predicted", predict(work, side, &sample)?);
+    }
+    let (name, limit) = match work.write_path {
+        "cheap" => ("crossed", MAX_CHEAP_CROSSED),
+        _ => ("from_leader", MAX_SENT),
+    };
+    let share = sample.get(name).unwrap_or_default() / sample.get("bytes").unwrap_or_default();
+    if share > limit {
+        return Err(format!("{name} is {share:.3} bytes per byte produced, more than {limit}"));
     }
     Ok(sample)
 }
