@@ -172,7 +172,9 @@ pub(crate) async fn settle(world: &Arc<World>, random: &mut Random) {
     twice.for_each(|(key, times)| {
         world.find(format!("the table is not compacted: {key:?} is there {times} times"))
     });
-    for given in records.iter().filter(|given| given.value.is_none()) {
+    // The last record of a partition stays.
+    let followed = records.chunk_by(|a, b| a.place == b.place).flat_map(|all| &all[..all.len() - 1]);
+    for given in followed.filter(|given| given.value.is_none()) {
         world.find(format!("a tombstone is left after its time: {given:?}"));
     }
 }

@@ -75,7 +75,8 @@ fn a_crash_between_any_two_steps_brings_back_no_deleted_value() {
             assert_eq!(table(&world), before, "crash after {seconds} s");
             world.run(1);
         }
-        assert_eq!(records(&world, 1).len(), 10, "crash after {seconds} s");
+        // Ten values, and the tombstone that ends the partition.
+        assert_eq!(records(&world, 1).len(), 11, "crash after {seconds} s");
     }
     assert!(interrupted > 2, "no crash came in the middle of a pass");
 }

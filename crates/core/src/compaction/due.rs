@@ -14,6 +14,8 @@ pub struct Stretch {
     pub bytes: u64,
     /// The largest timestamp of its records; when it was appended, if they have none.
     pub newest: Millis,
+    /// An estimate of when it was appended. It is later than `newest` in a backfill.
+    pub arrived: Millis,
     /// A pass has seen it.
     pub clean: bool,
     /// The earliest time at which a pass can take something more out of it, though it is clean. -1 for never.
@@ -38,8 +40,8 @@ pub struct Cleanable {
 /// What can be compacted of a partition, if it is time to. `stable` is its last stable offset: nothing undecided is
 /// looked at. `bytes` are those of all its stretches, which come in order of offset.
 ///
-/// Kafka never compacts its active segment. Here that is the end of the partition: what is younger than `segment.ms`,
-/// or than `max.compaction.lag.ms` if that is shorter, and is among the last `segment.bytes` of the partition.
+/// Kafka never compacts its active segment. Here that is what is among the last `segment.bytes` of the partition and
+/// has arrived within `segment.ms`, or within `max.compaction.lag.ms` if that is shorter.
 pub fn cleanable(
     now: Millis,
     limits: &CompactionLimits,
@@ -55,7 +57,8 @@ pub fn cleanable(
     let mut expired = false;
     for stretch in stretches {
         let age = now.since(stretch.newest);
-        let is_active = age < active_for && bytes.saturating_sub(before) <= limits.segment_bytes;
+        let is_active =
+            now.since(stretch.arrived) < active_for && bytes.saturating_sub(before) <= limits.segment_bytes;
         let is_fresh = age < limits.min_lag;
         // What was seen once is looked at again, whatever the limits have become.
         let is_open = !stretch.clean && (is_active || is_fresh);
@@ -104,6 +107,7 @@ mod tests {
             last_offset: Offset(10 * number + 9),
             bytes: 100,
             newest: Millis(100 * number),
+            arrived: Millis(100 * number),
             clean: number < clean,
             horizon: Millis::NONE,
         };

@@ -9,7 +9,8 @@
 //!   producer, in offset order.
 //! - The last data batch of a producer that is still known stays, if only empty: it holds the last sequence number. If
 //!   the last entry is a marker of a later epoch, the marker stays, if only empty: it holds the epoch.
-//! - The last batch of the partition stays, if only empty.
+//! - The last record of the partition stays until another one follows it, and so does the committed record before a
+//!   last marker. Kafka never compacts its active segment, and many applications read until they have seen that record.
 
 use super::Keys;
 use ottla_types::record::{AbortedTransaction, ProducerState};
@@ -201,7 +202,9 @@ impl<'a> Pass<'a> {
     pub fn stays(&self, batch: &BatchFacts, record: &RecordFacts) -> bool {
         match self.hand {
             Hand::Aborted => false,
-            Hand::Marker { gone, .. } => !gone,
+            Hand::Marker { gone, .. } => !gone || record.offset == self.last,
+            // A pass sees only decided transactions, so a marker follows each transactional batch.
+            Hand::Data if record.offset.plus(i64::from(batch.transactional)) == self.last => true,
             Hand::Data => {
                 let Some(key) = record.key else { return false };
                 let is_last = self.keys.last(key).is_none_or(|last| last <= record.offset);
@@ -228,7 +231,8 @@ impl<'a> Pass<'a> {
         };
         let fresh = || self.now.after(self.delete_retention);
         let horizon = (ends && batch.horizon.is_none()).then(fresh);
-        let until = batch.horizon.or(horizon).filter(|_| ends);
+        // What has outlived its horizon ends the partition, so only new records can make it removable.
+        let until = batch.horizon.filter(|old| ends && *old > self.now).or(horizon);
         Outcome::Kept {
             anew: !left.whole || horizon.is_some(),
             horizon,

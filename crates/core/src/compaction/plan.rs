@@ -79,11 +79,13 @@ impl Partition {
     /// What a pass at the wall time `now` would cover, if one is due.
     pub(crate) fn cleanable(&self, now: Millis, topic: &Topic) -> Option<Cleanable> {
         let newest = |latest: Millis, appended: Millis| if latest >= Millis(0) { latest } else { appended };
+        let arrived = |latest, appended| self.estimate_arrival(newest(latest, appended));
         let parts = self.parts().iter().map(|part| Stretch {
             base_offset: part.base_offset,
             last_offset: part.last_offset,
             bytes: part.bytes,
             newest: newest(part.max_timestamp, part.appended),
+            arrived: arrived(part.max_timestamp, part.appended),
             clean: part.clean,
             horizon: part.horizon,
         });
@@ -92,6 +94,7 @@ impl Partition {
             last_offset: batch.last_offset,
             bytes: bytes(&batch),
             newest: newest(batch.max_timestamp, batch.appended),
+            arrived: arrived(batch.max_timestamp, batch.appended),
             clean: false,
             horizon: Millis::NONE,
         });

@@ -52,21 +52,19 @@ struct LongPass {
 
 #[derive(Debug, Default)]
 pub(super) struct CompactionLane {
+    /// Searches are `log.cleaner.backoff.ms` apart, because a small, busy partition is due again at once.
     next_search: Millis,
     search: Option<Search>,
     /// The partitions that are due, the dirtiest first.
     queue: VecDeque<(TopicPartition, Cleanable)>,
     pass: Option<LongPass>,
-    /// The number of partitions in the shared job that is running.
-    running_partitions: usize,
-    /// A partition of the current queue was not compacted, so the next search would only find it again.
-    has_failed: bool,
+    has_shared_job: bool,
     uncleanable: BTreeSet<TopicPartition>,
 }
 
 impl CompactionLane {
     pub(super) fn is_active(&self) -> bool {
-        self.pass.is_some() || !self.queue.is_empty() || self.running_partitions > 0
+        self.pass.is_some() || !self.queue.is_empty() || self.has_shared_job
     }
 
     /// See [`Context::fence`].
@@ -124,7 +122,6 @@ impl CompactionLane {
         flush.for_compaction =
             search.found.iter().map(|(at, due)| (*at, due.to)).filter(reaches_tail).collect();
         self.queue = search.found.into();
-        self.has_failed = false;
         self.next_search = context.now.after(shard.catalog().settings().cleaner_backoff.max(Millis(1)));
         context.wake_at(self.next_search);
     }
@@ -158,7 +155,7 @@ impl CompactionLane {
             return None;
         }
         self.queue.drain(..plan.len());
-        self.running_partitions = plan.len();
+        self.has_shared_job = true;
         plan.sort_by_key(|one| (one.class, one.partition));
         let memory = context.shard.catalog().settings().cleaner_buffer;
         let task = Task::Compact(Compaction { plan, now: context.shard.retention_time(context.now), memory });
@@ -170,7 +167,6 @@ impl CompactionLane {
         let remaining = pass.remaining_parts(context.shard);
         if remaining.is_empty() || pass.waits_for_room > MAX_WAITS_FOR_ROOM {
             self.pass = None;
-            self.end_passes(context.now, remaining.is_empty());
             context.wake_at(context.now);
             return None;
         }
@@ -207,25 +203,15 @@ impl CompactionLane {
         Some(PlannedJob { task, cost: budget.cost(), runs })
     }
 
-    pub(super) fn finish_job(&mut self, now: Millis, report: Option<JobReport>) {
+    pub(super) fn finish_job(&mut self, report: Option<JobReport>) {
         let report = report.unwrap_or_default();
         self.uncleanable.extend(report.uncleanable);
-        let Some(pass) = &mut self.pass else {
-            let planned = std::mem::take(&mut self.running_partitions);
-            return self.end_passes(now, report.installed == planned);
-        };
+        self.has_shared_job = false;
+        let Some(pass) = &mut self.pass else { return };
         // A later range may be cleaned only if this one was: it may hold the tombstones for this one's values.
         pass.state = report.pass.filter(|_| !pass.is_cleaning || report.installed == 1);
         if pass.state.is_none() {
             self.pass = None;
-            self.end_passes(now, false);
-        }
-    }
-
-    fn end_passes(&mut self, now: Millis, has_succeeded: bool) {
-        self.has_failed |= !has_succeeded;
-        if self.queue.is_empty() && !self.has_failed {
-            self.next_search = now;
         }
     }
 }

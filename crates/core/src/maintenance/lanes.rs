@@ -134,7 +134,7 @@ impl Lanes {
             Lane::Survey | Lane::Holes | Lane::Adopted => {}
             Lane::Reclaim => self.reclaim.finish_job(now, report.as_ref()),
             Lane::Merge => self.merge.finish_job(now, id, report.as_ref()),
-            Lane::Compaction => self.compaction.finish_job(now, report),
+            Lane::Compaction => self.compaction.finish_job(report),
             Lane::Erasure => self.erasure.finish_job(now, report.as_ref()),
         }
     }

@@ -33,9 +33,24 @@ pub struct Partition {
     pub(super) producers: Producers,
     pub(super) open: OpenTransactions,
     pub(super) aborted: AbortedIndex,
+    last_append: LastAppend,
+}
+
+/// Only a hint for planning, so snapshots leave it out.
+#[derive(Debug, Default)]
+struct LastAppend {
+    at: Millis,
+    max_timestamp: Millis,
 }
 
 impl Partition {
+    /// When a record with this timestamp was appended, assuming that it was as late as the last batch.
+    pub(crate) fn estimate_arrival(&self, timestamp: Millis) -> Millis {
+        let LastAppend { at, max_timestamp } = self.last_append;
+        let lateness = if max_timestamp < Millis(0) { Millis(0) } else { at.since(max_timestamp) };
+        timestamp.after(lateness).min(at).max(timestamp)
+    }
+
     /// The first offset that can be read.
     pub fn log_start(&self) -> Offset {
         self.log_start
@@ -160,6 +175,7 @@ impl Partition {
         };
         self.index.push(&stored);
         self.next_offset = last_offset.plus(1);
+        self.last_append = LastAppend { at: appended.at, max_timestamp: appended.summary.max_timestamp };
         if let Some(opened) = self.producers.append(appended, last_offset) {
             self.open.begin(opened, appended.summary.producer_id);
         }

@@ -345,7 +345,7 @@ proptest! {
 }
 
 #[test]
-fn t_212_the_last_batch_of_a_partition_stays_if_only_empty() {
+fn t_212_the_last_record_of_a_partition_stays_until_another_follows() {
     let mut log = Log::default();
     log.append(-1, false, &[(Some(1), true)]);
     log.append(-1, false, &[(Some(1), false)]);
@@ -353,7 +353,7 @@ fn t_212_the_last_batch_of_a_partition_stays_if_only_empty() {
     assert_eq!(log.batches.len(), 1);
     log.now += RETENTION;
     log.compact(1);
-    assert_eq!(log.batches.iter().map(|batch| batch.records.len()).collect::<Vec<_>>(), [0]);
+    assert_eq!(log.batches.iter().map(|batch| batch.records.len()).collect::<Vec<_>>(), [1]);
     log.append(-1, false, &[(Some(2), true)]);
     log.compact(2);
     assert_eq!(log.batches.iter().map(|batch| batch.facts.last).collect::<Vec<_>>(), [2]);

@@ -15,7 +15,7 @@ use ottla_wire::{ErrorCode, Text, Uuid};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
-/// A time so long ago that no part of a partition counts as active.
+/// Long ago, so that only the time of its append keeps a record active.
 const TIME: i64 = 1_700_000_000_000;
 /// Settings under which compaction starts as soon as possible.
 const EAGER: [(&str, &str); 3] =
@@ -234,15 +234,37 @@ async fn t_212_tombstones_go_after_their_time_and_readers_still_arrive() {
         put(&mut peer, None, None, &[pair(key, None)]).await;
     }
     let expected: BTreeMap<_, _> = (10..13).map(|key| (key.to_string(), "v".to_owned())).collect();
-    // Three batches of one record each, and the last batch, which is empty.
-    let records = settle(&mut peer, id, &expected, (3, 4)).await;
-    assert_eq!(records.iter().map(|record| record.0).collect::<Vec<_>>(), [1, 4, 7]);
+    // Three batches of one record each, and the tombstone that ends the partition.
+    let records = settle(&mut peer, id, &expected, (4, 4)).await;
+    assert_eq!(records.iter().map(|record| record.0).collect::<Vec<_>>(), [1, 4, 7, 8]);
     let (_node, mut peer) = node.crash(false).await;
-    settle(&mut peer, id, &expected, (3, 4)).await;
+    settle(&mut peer, id, &expected, (4, 4)).await;
     put(&mut peer, None, None, &[pair(11, Some("w"))]).await;
     let expected = BTreeMap::from([("10", "v"), ("11", "w"), ("12", "v")]);
     let expected = expected.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
     settle(&mut peer, id, &expected, (3, 3)).await;
+}
+
+#[tokio::test]
+async fn t_212_the_tombstone_before_a_last_marker_stays() {
+    let (_node, mut peer, id) = begin(4, &[], &[("delete.retention.ms", "0")]).await;
+    let me = owner(&mut peer, "t").await;
+    put(&mut peer, Some("t"), Some((me, 0)), &[pair("k", None), pair("l", None)]).await;
+    end(&mut peer, "t", me, true, 5).await;
+    assert_eq!(settle(&mut peer, id, &BTreeMap::new(), (1, 2)).await, [(1, pair("l", None))]);
+}
+
+#[tokio::test]
+async fn a_backfill_is_active_although_its_timestamps_are_old() {
+    let (_node, mut peer, id) = begin(5, &[], &[]).await;
+    set_topic(&mut peer, "segment.ms", "3600000").await;
+    for _ in 0..50 {
+        put(&mut peer, None, None, &[pair("k", Some("v"))]).await;
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    assert_eq!(read(&mut peer, id).await.0.len(), 50);
+    set_topic(&mut peer, "segment.ms", "1").await;
+    settle(&mut peer, id, &BTreeMap::from([("k".to_owned(), "v".to_owned())]), (1, 1)).await;
 }
 
 #[tokio::test]
