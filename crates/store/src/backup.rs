@@ -11,6 +11,7 @@
 use crate::backup_end;
 use crate::blob::FileBlobs;
 use crate::buffer::Pool;
+use crate::closed_end;
 use crate::error::OpenError;
 use crate::history::read_manifest;
 use crate::medium::{Medium, MediumFile};
@@ -35,7 +36,10 @@ pub fn back_up(
     let identity = read_identity(source.as_ref(), 0)?;
     let mut copier = Copier { source, target, progress };
     copier.copy_checkpoints(identity.log_id)?;
+    // A broker that stops during the backup leaves a later end.
+    let before = copier.list()?;
     let end = current_end(source, identity, copier.copy_snapshot()?)?;
+    closed_end::check(&before, end)?;
     let listing = copier.list()?;
     let time = backup_end::check(&**source, &listing, end)?;
     for &number in listing.segments.range(..=identity.geometry.replay_segment(end)) {

@@ -45,6 +45,17 @@ pub enum OpenError {
         /// The key of that leader's claim.
         claim: String,
     },
+    /// A log lacks a part of what it had when it was closed.
+    #[error(
+        "the data directory is incomplete: its log ends at position {end}, but had reached {reached} when the broker \
+         stopped; copy it again, or recover what remains with `ottla log salvage`"
+    )]
+    Truncated {
+        /// Where it ends.
+        end: u64,
+        /// Where its records ended.
+        reached: u64,
+    },
     /// A backup lacks a part of what it had.
     #[error(
         "the backup is incomplete: {what}; copy it again, or recover what remains with `ottla log salvage`"

@@ -178,6 +178,8 @@ pub(crate) trait GroupStore: Send + Sync {
     fn is_gone(&self) -> Option<bool> {
         None
     }
+    /// The log is closed, and its records end at this position.
+    fn note_closed(&self, _end: u64) {}
     /// A short description for a log line.
     fn describe(&self) -> String;
     /// Does the most urgent step of background work: reserves space, prepares it, syncs data that no caller waits for.

@@ -7,6 +7,7 @@ pub use copy::{NeededStorage, UnfinishedCopy};
 
 use crate::backup_end;
 use crate::blob::{BlobStore, FileBlobs};
+use crate::closed_end;
 use crate::error::OpenError;
 use crate::history::read_manifest;
 use crate::medium::Medium;
@@ -56,6 +57,7 @@ impl HistoryReader {
         let listing = list(&*medium, &*blobs)?;
         let checkpoints = read_manifest(&*blobs, &listing, identity.log_id)?.checkpoints;
         let end = current_end(&medium, identity, listing.snapshots.last().copied().unwrap_or(0))?;
+        closed_end::check(&listing, end)?;
         // The log may have reached further segments.
         let listing = list(&*medium, &*blobs)?;
         let backup_time = backup_end::check(&*medium, &listing, end)?;

@@ -25,6 +25,7 @@ mod backup;
 mod backup_end;
 mod blob;
 mod buffer;
+mod closed_end;
 mod download_pool;
 mod error;
 mod free;

@@ -434,7 +434,12 @@ impl Log {
             return Ok(());
         }
         self.limit_retries();
+        let end = self.end().0;
         let result = self.flush().and_then(|()| self.write_last_group());
+        // An archive can replace what its folder has lost.
+        if result.is_ok() && self.core.remote.is_none() {
+            self.core.store.note_closed(end);
+        }
         self.core.lock().stop = true;
         self.core.work.notify_all();
         self.core.maintenance.notify_all();

@@ -38,6 +38,10 @@ pub(crate) fn erasure_mark_name(position: u64) -> String {
     format!("erasing-{position:020}")
 }
 
+pub(crate) fn closed_name(position: u64) -> String {
+    format!("closed-{position:020}")
+}
+
 /// The name that a file has until it is complete. A start removes files with such names.
 pub(crate) fn temporary(name: &str) -> String {
     format!("{name}.tmp")
@@ -72,6 +76,7 @@ pub(crate) struct Listing {
     pub(crate) manifests: BTreeSet<u64>,
     pub(crate) runs: BTreeSet<u64>,
     pub(crate) erasure_marks: BTreeSet<u64>,
+    pub(crate) closed_ends: BTreeSet<u64>,
     pub(crate) temporary: Vec<String>,
     pub(crate) identity: bool,
     pub(crate) is_archived: bool,
@@ -102,6 +107,8 @@ impl Listing {
                 listing.runs.insert(found);
             } else if let Some(found) = number(&name, "erasing-") {
                 listing.erasure_marks.insert(found);
+            } else if let Some(found) = number(&name, "closed-") {
+                listing.closed_ends.insert(found);
             }
         }
         listing

@@ -26,6 +26,7 @@ pub use stopped::StoppedLog;
 
 use crate::backup_end;
 use crate::blob::{BlobStore, FileBlobs};
+use crate::closed_end;
 use crate::error::{LogFailure, OpenError};
 use crate::group_store::GroupStore;
 use crate::history::{History, read_manifest};
@@ -246,6 +247,7 @@ fn recover(
     let reason = scan.replay(replay)?;
     backup_end::check(&*scan.files.medium, listing, scan.chain.end())?;
     let torn = scan.check_end(reason)?;
+    closed_end::check(listing, scan.chain.end())?;
     let recovery =
         RecoveryReport { torn, ..RecoveryReport::new(snapshot, &skipped, scan.records, &scan.chain) };
     Ok(Recovery { scan, skipped, recovery })
@@ -349,6 +351,7 @@ fn begin(
     archive: Option<(Arc<Epoch>, BucketBlobs, Chain)>,
 ) -> Result<OpenLog, OpenError> {
     scan.make_durable()?;
+    closed_end::remove(&*scan.files.medium, listing)?;
     let identity = scan.files.identity;
     let geometry = scan.geometry();
     let end = scan.chain.end();

@@ -213,6 +213,10 @@ fn failure(number: u64, doing: &'static str, error: io::Error) -> LogFailure {
 }
 
 impl GroupStore for SegmentStore {
+    fn note_closed(&self, end: u64) {
+        crate::closed_end::write(&*self.files.medium, end);
+    }
+
     fn max_in_flight(&self) -> usize {
         1
     }

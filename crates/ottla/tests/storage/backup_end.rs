@@ -1,4 +1,4 @@
-//! A backup records where it ends.
+//! A backup records where it ends, and so does a broker that stops.
 
 use crate::storage::world::{World, wait_until};
 use std::fs::File;
@@ -43,6 +43,24 @@ fn a_backup_that_was_cut_short_is_refused_everywhere() {
             assert!(outcome.status != Some(0) && said.contains(reason), "{line}: {said}");
         }
     }
+}
+
+#[test]
+fn a_stopped_directory_that_was_cut_short_is_refused_and_can_be_salvaged() {
+    let world = World::new();
+    let broker = world.serve("--data copy");
+    for _ in 0..10 {
+        world.out(&format!("produce orders -b {}", broker.address), "record\n");
+    }
+    broker.stop();
+    File::options().write(true).open(last_segment(&world)).unwrap().set_len(40 << 10).unwrap();
+    for line in ["log verify copy", "serve --data copy", "backup second --data copy"] {
+        let outcome = world.run(line, "");
+        let said = format!("{}{}", outcome.out, outcome.err);
+        assert!(outcome.status != Some(0) && said.contains("directory is incomplete"), "{line}: {said}");
+    }
+    world.run("log salvage copy --to rest --skip-damaged", "");
+    world.out("log verify rest", "");
 }
 
 #[test]
