@@ -33,7 +33,7 @@ pub use direct::{
     Record, SubjectRight,
 };
 pub use host::randomness::Randomness;
-pub use limits::Limits;
+pub use limits::{LARGEST_BATCH, Limits};
 pub use observe::loggers::{AUDIT_TARGET, LogLevels, Loggers};
 pub use observe::metrics::{
     ApiMetrics, Counter, CrossZoneMetrics, JobMetrics, Level, ListenerMetrics, MaintenanceMetrics, Metrics,

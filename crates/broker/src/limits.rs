@@ -7,6 +7,9 @@ pub(crate) use frame_bounds::{FrameBounds, SMALLEST_REQUEST};
 use ottla_core::config::Settings;
 use std::time::Duration;
 
+/// The size of the largest batch, in bytes. A batch is in memory twice for a moment.
+pub const LARGEST_BATCH: u64 = 32 << 20;
+
 /// The limits of clients. Names in backquotes are Kafka's configuration keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {

@@ -22,6 +22,7 @@ use super::common::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
 use crate::context::{Context, to_topic_id};
 use crate::host::{BatchRule, NoRoom, ProduceOutcome, SequencePlace};
+use crate::limits::LARGEST_BATCH;
 use crate::quota::{self, QuotaKind};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -280,8 +281,6 @@ struct BatchChecks {
 
 /// The longest name of a topic, in bytes.
 const MAX_NAME_BYTES: usize = 249;
-/// The size of the largest batch, in bytes. A batch is in memory twice for a moment.
-const LARGEST_BATCH: u64 = 32 << 20;
 /// Bytes of a batch's log record in addition to the batch, at most.
 const BATCH_OVERHEAD: u64 = 512;
 

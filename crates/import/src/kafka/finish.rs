@@ -116,8 +116,7 @@ impl Importer {
             Cause::Other(_) => failure.remedy(REMEDY),
             _ => failure,
         })?;
-        self.report.advanced_groups = self.advanced_groups().await?;
-        Ok(())
+        self.compare_groups().await
     }
 
     /// The open transactions that concern the chosen topics.

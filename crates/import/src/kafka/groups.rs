@@ -85,15 +85,19 @@ impl Importer {
         Ok(active)
     }
 
-    /// The groups that have read further in the source than in the copy.
-    pub(super) async fn advanced_groups(&mut self) -> Result<Vec<String>, ImportFailure> {
-        let mut groups = self.read_groups(OffsetRead::All).await?.positions;
+    /// Reports the groups whose offsets differ between the source and a finished copy.
+    pub(super) async fn compare_groups(&mut self) -> Result<(), ImportFailure> {
+        let groups = self.read_groups(OffsetRead::All).await?.positions;
         let copies = BTreeMap::from_iter(self.target.read(groups_of_copy).await?);
-        groups.retain(|id, source| {
-            let in_copy = |at| Some(copies.get(id)?.offsets.get(at)?.0);
-            source.offsets.iter().any(|(at, (offset, _))| in_copy(at) < Some(*offset))
-        });
-        Ok(groups.into_keys().collect())
+        for (id, source) in groups {
+            let in_copy = |at| Some(copies.get(&id)?.offsets.get(at)?.0);
+            if source.offsets.iter().any(|(at, (offset, _))| in_copy(at) < Some(*offset)) {
+                self.report.advanced_groups.push(id);
+            } else if copies.get(&id) != Some(&source) {
+                self.report.changed_groups.push(id);
+            }
+        }
+        Ok(())
     }
 
     async fn read_groups(&mut self, read: OffsetRead) -> Result<SourceGroups, ImportFailure> {

@@ -56,6 +56,10 @@ pub struct Report {
     pub active_groups: Vec<String>,
     /// The groups that have continued to read from the source since then.
     pub advanced_groups: Vec<String>,
+    /// The other groups whose offsets or metadata have changed since then, on either side.
+    pub changed_groups: Vec<String>,
+    /// The topics whose `max.message.bytes` is more than any Ottla broker accepts.
+    pub oversized_topics: BTreeSet<String>,
     /// The topics of the source, in a dry run.
     preview: Option<Vec<TopicRow>>,
 }
@@ -162,12 +166,22 @@ impl Report {
                  has yet to read, which remain for another retention.ms, in",
                 few(&self.expired_topics),
             ),
+            (
+                "warning: Ottla rejects record batches of about 32 MiB or more, although max.message.bytes allows \
+                 them in",
+                few(&self.oversized_topics),
+            ),
             ("users that need a password (`ottla user add`)", Vec::from_iter(self.users.clone())),
             ("transactions aborted in the copy", self.aborted.clone()),
             ("groups that were active and may reprocess records", self.active_groups.clone()),
             (
                 "warning: groups that kept reading from the source and will reprocess records on the copy",
                 self.advanced_groups.clone(),
+            ),
+            (
+                "warning: groups with other offsets on the source, which are not copied; this is expected only if \
+                 they have already run on the copy",
+                self.changed_groups.clone(),
             ),
         ] {
             notes.extend((!names.is_empty()).then(|| format!("{what}: {}", names.join(", "))));
@@ -222,6 +236,13 @@ impl Importer {
         self.meter.end();
         let mut contents = self.target.read(contents).await?;
         contents.topics = self.report.preview.take().unwrap_or(contents.topics);
+        let oversized = self.target.read(|shard| {
+            let is_oversized = |limit: i64| limit.unsigned_abs() >= ottla_broker::LARGEST_BATCH;
+            let topics =
+                shard.catalog().topics().filter(|topic| is_oversized(topic.settings.max_message_bytes));
+            topics.map(|topic| topic.name.clone()).collect()
+        });
+        self.report.oversized_topics = oversized.await?;
         Ok(Report {
             cluster_id: self.source.cluster_id,
             is_finished: self.state.stage == ImportStage::Finished,

@@ -64,6 +64,8 @@ pub(super) fn document(report: &Report, is_dry_run: bool) -> Value {
         "aborted_transactions": report.aborted,
         "active_groups": report.active_groups,
         "advanced_groups": report.advanced_groups,
+        "changed_groups": report.changed_groups,
+        "oversized_topics": report.oversized_topics,
     })
 }
 

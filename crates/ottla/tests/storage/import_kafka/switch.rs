@@ -22,6 +22,9 @@ fn a_second_finish_compares_the_copy_with_the_source() {
     step.import("--finish");
     let report = step.import("--finish --verify all");
     assert_eq!((&report["verified"], &report["advanced_groups"]), (&json!("all"), &json!([])));
+    assert_eq!(report["changed_groups"], json!([]));
+    step.on_source("group reset readers --topic t --to 0", "");
+    assert_eq!(step.import("--finish")["changed_groups"], json!(["readers"]));
     step.on_source("consume t -e --group readers", "");
     assert_eq!(step.import("--finish")["advanced_groups"], json!(["readers"]));
     step.on_source("produce t", "forgotten\n");
@@ -116,5 +119,15 @@ fn stray_keys_of_server_properties_are_all_named_in_plain_text() {
         let message = world.err(&format!("{command} --config server.properties"), status);
         assert!(message.contains("'first.stray'") && message.contains("'second.stray'"), "{message}");
         assert!(!message.contains(r"\n"), "{message}");
+    }
+}
+
+#[test]
+fn a_message_limit_that_no_broker_can_honour_is_reported() {
+    let step = Move::new("--memory", "--data copy");
+    step.on_source("topic create large -c max.message.bytes=52428800", "");
+    step.on_source("topic create usual -c max.message.bytes=10485760", "");
+    for flags in ["--dry-run", "--finish"] {
+        assert_eq!(step.import(flags)["oversized_topics"], json!(["large"]), "{flags}");
     }
 }
