@@ -47,9 +47,10 @@ public final class Remote {
                 producers.get(name).initTransactions();
             }
             case "poll" -> {
-                return poll(consumers.get(name), words.get(0));
+                return poll(consumers.get(name), words);
             }
             case "seek" -> consumers.get(name).seek(new TopicPartition(words.get(0), 0), Long.parseLong(words.get(1)));
+            case "mark" -> consumers.get(name).commitSync(offsets(words));
             case "close" -> consumers.remove(name).close();
             case "write" -> {
                 producers.get(name).beginTransaction();
@@ -57,7 +58,7 @@ public final class Remote {
                 producers.get(name).flush();
             }
             case "offsets" -> {
-                var offsets = Map.of(new TopicPartition(words.get(1), 0), new OffsetAndMetadata(Long.parseLong(words.get(2))));
+                var offsets = offsets(words.subList(1, words.size()));
                 producers.get(name).sendOffsetsToTransaction(offsets, consumers.get(words.get(0)).groupMetadata());
             }
             case "commit" -> producers.get(name).commitTransaction();
@@ -67,16 +68,25 @@ public final class Remote {
         return List.of();
     }
 
-    private static List<String> poll(KafkaConsumer<String, String> consumer, String last) {
+    private static List<String> poll(KafkaConsumer<String, String> consumer, List<String> last) {
         var values = new ArrayList<String>();
         Instant deadline = Instant.now().plus(PATIENCE);
-        while (values.isEmpty() || !values.get(values.size() - 1).equals(last)) {
+        while (!values.containsAll(last)) {
             if (Instant.now().isAfter(deadline)) {
                 throw new IllegalStateException("the consumer has read only " + values);
             }
             consumer.poll(Duration.ofMillis(100)).forEach(record -> values.add(record.value()));
         }
         return values;
+    }
+
+    /** The words are a topic and the offset of each partition. */
+    private static Map<TopicPartition, OffsetAndMetadata> offsets(List<String> words) {
+        var offsets = new HashMap<TopicPartition, OffsetAndMetadata>();
+        for (int partition = 0; partition < words.size() - 1; partition++) {
+            offsets.put(new TopicPartition(words.get(0), partition), new OffsetAndMetadata(Long.parseLong(words.get(partition + 1))));
+        }
+        return offsets;
     }
 
     /** The first word is a topic. */

@@ -1,6 +1,7 @@
 """The Java client and librdkafka behind one interface, so that each application is written once.
 
-A method takes the name of a consumer or a producer first. All topics have one partition.
+A method takes the name of a consumer or a producer first. `offsets` takes one offset for each partition, from
+the first on. `seek` and `mark` apply to the first partition.
 """
 
 import subprocess
@@ -23,9 +24,10 @@ class Java:
 
     name = "java"
     software = "apache-kafka-java"
+    command = [*JAVA, "Remote"]
 
     def __init__(self):
-        self.process = subprocess.Popen([*JAVA, "Remote"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def call(self, method, *arguments):
         print(method, *arguments, file=self.process.stdin, flush=True)
@@ -64,10 +66,10 @@ class Librdkafka:
         self.clients[name].list_topics(topic, timeout=PATIENCE)
         self.clients[name].init_transactions(PATIENCE)
 
-    def poll(self, name, last):
-        """The values up to this one."""
+    def poll(self, name, *last):
+        """The values up to these, one for each partition that has any."""
         values, deadline = [], time.monotonic() + PATIENCE
-        while values[-1:] != [str(last)]:
+        while not set(map(str, last)) <= set(values):
             assert time.monotonic() < deadline, f"{name} has read only {values}"
             message = self.clients[name].poll(0.1)
             if message is not None:
@@ -77,6 +79,10 @@ class Librdkafka:
 
     def seek(self, name, topic, offset):
         self.clients[name].seek(TopicPartition(topic, 0, offset))
+
+    def mark(self, name, topic, offset):
+        """Commits outside a transaction."""
+        self.clients[name].commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
 
     def close(self, name):
         self.clients.pop(name).close()
@@ -88,9 +94,10 @@ class Librdkafka:
             self.clients[name].produce(topic, str(value))
         self.clients[name].flush(PATIENCE)
 
-    def offsets(self, name, consumer, topic, offset):
+    def offsets(self, name, consumer, topic, *offsets):
         group = self.clients[consumer].consumer_group_metadata()
-        self.clients[name].send_offsets_to_transaction([TopicPartition(topic, 0, offset)], group, PATIENCE)
+        positions = [TopicPartition(topic, partition, offset) for partition, offset in enumerate(offsets)]
+        self.clients[name].send_offsets_to_transaction(positions, group, PATIENCE)
 
     def commit(self, name):
         self.clients[name].commit_transaction(PATIENCE)

@@ -5,64 +5,14 @@ With --kafka the broker is Apache Kafka, and only the tap reports.
 """
 
 import contextlib
-import re
-import signal
 import socket
 import subprocess
 import sys
 import time
 
-from confluent_kafka import Producer
+from application import ALL, BATCH, Application
 from libraries import ClientError, Java, Librdkafka
-from world import OTTLA, PATIENCE, ROOT, Broker, committed_values, fresh_folder, ottla, wait_until
-
-BATCH = 5
-ALL = list(range(4 * BATCH))
-
-
-class Application:
-    """Copies records from one topic to another. The value of each is its offset."""
-
-    def __init__(self, library, name, bootstrap):
-        self.call, self.name, self.bootstrap = library.call, name, bootstrap
-        self.input, self.output = f"{name}.in", f"{name}.out"
-        ottla(bootstrap, "topic", "create", self.input, self.output, "--partitions=1")
-        self.source = Producer({"bootstrap.servers": bootstrap, "linger.ms": 1000, "log_level": 0})
-        self.source.list_topics(self.input, timeout=PATIENCE)
-        self.arrived = self.producers = 0
-
-    def start_consumer(self, auto_commit="false"):
-        settings = [f"group.id={self.name}", f"enable.auto.commit={auto_commit}", "auto.offset.reset=earliest"]
-        self.call("consumer", self.name, self.input, f"bootstrap.servers={self.bootstrap}", "isolation.level=read_committed", *settings)
-
-    def start_producer(self, *settings, suffix=""):
-        self.producers += 1
-        self.producer = f"{self.name}/{self.producers}"
-        settings = [f"bootstrap.servers={self.bootstrap}", f"transactional.id={self.name}.{suffix}", *settings]
-        self.call("producer", self.producer, self.output, *settings)
-        return self.producer
-
-    def receive(self, count=BATCH):
-        """New records arrive, and the consumer reads up to the last one."""
-        for value in range(self.arrived, self.arrived + count):
-            self.source.produce(self.input, str(value))
-        assert self.source.flush(PATIENCE) == 0
-        self.arrived += count
-        return self.call("poll", self.name, self.arrived - 1)
-
-    def process(self, values, end="commit", step=1):
-        self.call("write", self.producer, self.output, *values)
-        self.call("offsets", self.producer, self.name, self.input, int(values[-1]) + step)
-        self.call(end, self.producer)
-
-    def results(self):
-        return [int(value) for value in committed_values(self.bootstrap, self.output)]
-
-    def await_results(self, expected):
-        """Apache Kafka writes the markers after it has answered."""
-        with contextlib.suppress(AssertionError):
-            wait_until(lambda: self.results() == expected, "the results are as expected")
-        assert self.results() == expected, f"{self.name}: {self.results()}"
+from world import PATIENCE, ROOT, Broker, Tap, fresh_folder, ottla
 
 
 def auto_commit(app, is_wrong):
@@ -154,11 +104,11 @@ def transaction_timeout(app, is_wrong):
 # Each with its severity, the offsets of its evidence, and a part of its fix.
 MISTAKES = [
     (auto_commit, "warning", {"first": 5, "last": 9}, "enable.auto.commit=false"),
-    (offset_off_by_one, "warning", {"first": 19, "last": 19}, "+ 1"),
+    (offset_off_by_one, "note", {"first": 19, "last": 19}, "+ 1"),
     (no_rewind, "note", {"first": 5, "last": 9}, "seek()"),
     (read_uncommitted, "note", {"first": 6, "last": 10}, "isolation.level=read_committed"),
     (shared_transactional_id, "warning", None, "transactional.id"),
-    (transactional_id_per_transaction, "warning", None, "transactional.id"),
+    (transactional_id_per_transaction, "note", None, "transactional.id"),
     (transaction_timeout, "warning", None, "transaction.timeout.ms"),
 ]
 
@@ -195,25 +145,20 @@ def main():
         broker = None if sys.argv[1:] == ["--kafka"] else Broker(folder)
         if broker:
             stack.callback(broker.kill)
-        tap_log = folder / "tap.log"
-        command = [OTTLA, "tap", "--raw", "--listen=127.0.0.1:0", f"--to={broker.bootstrap if broker else start_kafka(folder, stack)}"]
-        tap = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=stack.enter_context(open(tap_log, "w")))
-        stack.callback(tap.kill)
-        bootstrap = wait_until(lambda: re.search("clients connect to ([^,]+),", tap_log.read_text()), "the tap listens")[1]
+        tap = Tap(folder, broker.bootstrap if broker else start_kafka(folder, stack))
+        stack.callback(tap.process.kill)
         for library in [Librdkafka(), Java()]:
             stack.callback(library.end)
             for mistake, *expected in MISTAKES:
                 code = mistake.__name__.replace("_", "-")
                 for is_wrong in [True, False]:
                     name = f"{library.name}.{code}.{'wrong' if is_wrong else 'right'}"
-                    mistake(Application(library, name, bootstrap), is_wrong)
+                    mistake(Application(library, name, tap.bootstrap), is_wrong)
                     if broker:
                         check_broker(broker, name, library, (code, *expected) if is_wrong else None)
                     print("ok", name, flush=True)
                 reports.add((expected[0], code, f"{library.name}.{code}.wrong"))
-        tap.send_signal(signal.SIGINT)
-        tap.wait(PATIENCE)
-        found = set(re.findall(r'(warning|note) (\S+) for "(\S+?\.(?:wrong|right))', tap_log.read_text()))
+        found = tap.stop()
         assert found == reports, f"the tap has missed {reports - found}, and added {found - reports}"
         print("ok: the tap has reported the same")
 

@@ -1,10 +1,11 @@
-"""What both checks need: the paths, a broker, and a reader that judges the results."""
+"""What the checks need: the paths, a broker, and a reader that judges the results."""
 
 import json
 import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import time
 
@@ -38,16 +39,25 @@ def ottla(bootstrap, *words):
 
 
 class Broker:
-    def __init__(self, folder):
+    def __init__(self, folder, store_port=None):
+        """With the port of e2e/bucket/store, it is a node of a cluster."""
+        self.store_port = store_port
         self.folder = folder
         self.bootstrap = "127.0.0.1:0"
         self.start()
 
     def start(self):
-        flags = [f"--data={self.folder}/data", f"--listen={self.bootstrap}", "--http=127.0.0.1:0", "--durability=os"]
+        flags = [f"--listen={self.bootstrap}", "--http=127.0.0.1:0"]
+        environment = dict(os.environ)
+        if self.store_port:
+            flags += ["--bucket=s3://events/doctor", "--listen-internal=127.0.0.1:0"]
+            environment |= {"AWS_ACCESS_KEY_ID": "ottla", "AWS_SECRET_ACCESS_KEY": "ottla-secret", "NO_PROXY": "127.0.0.1"}
+            environment["OTTLA_BUCKET_ENDPOINT"] = f"http://127.0.0.1:{self.store_port}"
+        else:
+            flags += [f"--data={self.folder}/data", "--durability=os"]
         with open(self.folder / "broker.log", "a") as log:
             command = [OTTLA, "serve", *flags, "--set=group.initial.rebalance.delay.ms=0"]
-            self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True)
+            self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True, env=environment)
         self.bootstrap, self.console = re.match("Ottla serves on ([^,]+), pages at ([^,]+)", self.process.stdout.readline()).groups()
 
     def kill(self):
@@ -59,6 +69,21 @@ class Broker:
         findings = json.loads(result.stdout)["findings"]
         assert result.returncode == any(finding["severity"] == "warning" for finding in findings), result
         return findings
+
+
+class Tap:
+    def __init__(self, folder, target):
+        self.log = folder / "tap.log"
+        with open(self.log, "w") as log:
+            command = [OTTLA, "tap", "--raw", "--listen=127.0.0.1:0", f"--to={target}"]
+            self.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=log)
+        self.bootstrap = wait_until(lambda: re.search("clients connect to ([^,]+),", self.log.read_text()), "the tap listens")[1]
+
+    def stop(self):
+        """The severity, the code and the application of each finding."""
+        self.process.send_signal(signal.SIGINT)
+        self.process.wait(PATIENCE)
+        return set(re.findall(r'(warning|note) (\S+) for "(\S+?\.(?:wrong|right))', self.log.read_text()))
 
 
 def committed_values(bootstrap, topic, partitions=1):

@@ -44,8 +44,10 @@ pub const CONTRACTS_LEVEL: i16 = 6;
 pub const EARLY_ACKS_LEVEL: i16 = 7;
 /// The level from which the leader announces transactions to replicas, and permits hold their tags.
 pub const ANNOUNCEMENTS_LEVEL: i16 = 8;
+/// The level from which the log holds the retention time of an OffsetCommit.
+pub const OFFSET_RETENTION_LEVEL: i16 = 9;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = ANNOUNCEMENTS_LEVEL;
+pub const MAX_LEVEL: i16 = OFFSET_RETENTION_LEVEL;
 
 /// How many numbers of data objects one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

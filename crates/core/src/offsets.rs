@@ -16,13 +16,15 @@ pub use command::{
 
 use crate::catalog::Catalog;
 use crate::groups::Groups;
+use crate::nodes::Nodes;
 use crate::reach::Reach;
 use crate::topic_index::{TopicIndex, all_partitions};
 use crate::transactions::Transactions;
 use group::{ByPartition, GroupOffsets, PositionedOffset};
 use ottla_types::record::{
     CatalogRecord, CommittedOffset, GroupDeleted, GroupRecord, LogRecord, OffsetRecord, OffsetsCommitted,
-    OffsetsDeleted, OffsetsRestored, OffsetsStaged, SnapshotUnit, StagedRestored, TransactionRecord,
+    OffsetsDeleted, OffsetsRestored, OffsetsRetained, OffsetsStaged, SnapshotUnit, StagedRestored,
+    TransactionRecord,
 };
 use ottla_types::{LogPosition, Millis, Offset, ProducerId, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,6 +64,7 @@ pub(crate) struct Others<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) transactions: &'a Transactions,
     pub(crate) groups: &'a mut Groups,
+    pub(crate) nodes: &'a Nodes,
     /// Wall time, for the records of commits.
     pub(crate) wall: Millis,
 }
@@ -157,6 +160,11 @@ impl Offsets {
                 }
             }
             OffsetRecord::OffsetsDeleted(deleted) => self.apply_deleted(deleted),
+            OffsetRecord::OffsetsRetained(OffsetsRetained { group_id, retention, partitions }) => {
+                if let Some(group) = self.groups.get_mut(group_id) {
+                    partitions.iter().for_each(|at| group.set_retention(*at, *retention));
+                }
+            }
             OffsetRecord::OffsetsRestored(OffsetsRestored { group_id, offsets }) => {
                 self.put(group_id, None, offsets.iter().map(|(at, value, position)| (*at, value, *position)));
             }
@@ -254,6 +262,9 @@ impl Offsets {
                 offsets,
             })));
         }
+        for (retention, partitions) in group.by_retention() {
+            rows.push(OffsetsRetained { group_id: group_id.to_owned(), retention, partitions }.into());
+        }
         for (producer_id, staged) in group.staged() {
             rows.push(LogRecord::Offsets(OffsetRecord::StagedRestored(StagedRestored {
                 group_id: group_id.to_owned(),
@@ -282,7 +293,11 @@ impl Offsets {
         let group = self.groups.entry(group_id.to_owned()).or_default();
         self.group_bytes -= group.bytes();
         for (at, value, position) in offsets {
-            if group.put(stager, at, PositionedOffset { value: value.clone(), position }) {
+            if group.put(
+                stager,
+                at,
+                PositionedOffset { value: value.clone(), position, retention: Millis::NONE },
+            ) {
                 self.by_topic.insert(at.topic, group_id);
             }
         }

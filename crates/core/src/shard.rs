@@ -209,8 +209,9 @@ impl Shard {
             }
             Input::Offsets(command) => {
                 let wall = self.wall(now);
-                let Shard { catalog, transactions, groups, .. } = self;
-                self.offsets.step(now, command, offsets::Others { catalog, transactions, groups, wall }, out);
+                let Shard { catalog, transactions, groups, nodes, .. } = self;
+                let others = offsets::Others { catalog, transactions, groups, nodes, wall };
+                self.offsets.step(now, command, others, out);
             }
             Input::Acls(command) => self.acls.step(command, out),
             Input::Users(command) => {

@@ -106,6 +106,7 @@ kinds! {
     64 0 OffsetsCommitted = Offsets(OffsetRecord::OffsetsCommitted);
     65 0 OffsetsStaged = Offsets(OffsetRecord::OffsetsStaged);
     66 0 OffsetsDeleted = Offsets(OffsetRecord::OffsetsDeleted);
+    67 0 OffsetsRetained = Offsets(OffsetRecord::OffsetsRetained);
     72 0 VersionRegistered = Registry(RegistryRecord::VersionRegistered);
     73 0 VersionsDeleted = Registry(RegistryRecord::VersionsDeleted);
     74 0 VersionsRemoved = Registry(RegistryRecord::VersionsRemoved);

@@ -248,6 +248,7 @@ fn offsets() -> Vec<LogRecord> {
             group_id: group_id(),
             partitions: vec![partition(0)],
         })),
+        OffsetsRetained { group_id: group_id(), retention: Millis(9), partitions: vec![partition(0)] }.into(),
     ]
 }
 

@@ -1,6 +1,6 @@
 //! How to fix each mistake, in the terms of the client's library.
 
-use crate::finding::Code;
+use crate::finding::{Client, Code};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Library {
@@ -9,33 +9,37 @@ enum Library {
     Librdkafka,
     FranzGo,
     Sarama,
-    /// kafka-python and aiokafka.
-    Python,
+    KafkaPython,
+    Aiokafka,
+    KafkaJs,
     Other,
 }
 
 impl Library {
-    /// `software` is the name and the version that the client has sent in ApiVersions.
-    fn of(software: &str) -> Library {
+    /// aiokafka and KafkaJS don't send their names in ApiVersions, but their default client ids contain them.
+    fn of(client: &Client) -> Library {
+        let software = client.library.as_ref().unwrap_or(&client.client_id);
         let names = [
             ("apache-kafka-java", Library::Java),
             ("rdkafka", Library::Librdkafka),
             ("confluent-kafka", Library::Librdkafka),
             ("kgo", Library::FranzGo),
             ("sarama", Library::Sarama),
-            ("kafka-python", Library::Python),
-            ("aiokafka", Library::Python),
+            ("kafka-python", Library::KafkaPython),
+            ("aiokafka", Library::Aiokafka),
+            ("kafkajs", Library::KafkaJs),
         ];
         names.iter().find(|(name, _)| software.contains(name)).map_or(Library::Other, |(_, library)| *library)
     }
 
-    /// The library's spelling of a setting, from those of Java, franz-go, Sarama and Python.
-    fn setting(self, [java, franz_go, sarama, python]: [&'static str; 4]) -> &'static str {
+    /// The library's spelling of a setting, from those of Java, franz-go, Sarama, Python and KafkaJS.
+    fn setting(self, [java, franz_go, sarama, python, kafka_js]: [&'static str; 5]) -> &'static str {
         match self {
             Library::Java | Library::Librdkafka | Library::Other => java,
             Library::FranzGo => franz_go,
             Library::Sarama => sarama,
-            Library::Python => python,
+            Library::KafkaPython | Library::Aiokafka => python,
+            Library::KafkaJs => kafka_js,
         }
     }
 
@@ -45,15 +49,31 @@ impl Library {
             "kgo.TransactionalID",
             "Producer.Transaction.ID",
             "transactional_id",
+            "transactionalId",
         ])
     }
 }
 
-pub(crate) fn fix(code: Code, software: Option<&str>) -> String {
-    let library = Library::of(software.unwrap_or_default());
+pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
+    let library = client.map_or(Library::Other, Library::of);
     match code {
         Code::AutoCommit => auto_commit(library),
-        Code::OffsetOffByOne => off_by_one(library),
+        Code::OffsetOffByOne => format!(
+            "{} No change is needed if the application holds that record back, as for an open window.",
+            next_offset(library)
+        ),
+        Code::OffsetBeyondEnd => format!("{} Then reset the group to its true position.", next_offset(library)),
+        Code::UncommittedPartition => {
+            "Send an offset for every partition in the batch, and not only for that of its last record. No change \
+             is needed if those records were fetched but not yet processed."
+                .to_owned()
+        }
+        Code::DuplicateProcessing | Code::UnfencedOffsets => fence_former_owner(library),
+        Code::SharedTransactionalId | Code::TransactionalIdPerTransaction
+            if matches!(library, Library::Aiokafka | Library::KafkaJs | Library::Other) =>
+        {
+            fence_former_owner(library)
+        }
         Code::NoRewind => no_rewind(library),
         Code::ReadUncommitted => {
             let setting = library.setting([
@@ -61,6 +81,7 @@ pub(crate) fn fix(code: Code, software: Option<&str>) -> String {
                 "kgo.FetchIsolationLevel(kgo.ReadCommitted())",
                 "Consumer.IsolationLevel = sarama.ReadCommitted",
                 "isolation_level=\"read_committed\"",
+"readUncommitted: false",
             ]);
             format!("Set {setting} on the consumer, unless it is meant to see aborted records.")
         }
@@ -80,9 +101,38 @@ pub(crate) fn fix(code: Code, software: Option<&str>) -> String {
                 "kgo.TransactionTimeout",
                 "Producer.Transaction.Timeout",
                 "transaction_timeout_ms",
+"transactionTimeout",
             ]);
             format!("Process fewer records per transaction, or raise {setting} on the producer.")
         }
+    }
+}
+
+fn fence_former_owner(library: Library) -> String {
+    let id_per_partition = format!(
+        "one {} per input partition, such as GROUP-TOPIC-PARTITION. When a partition is assigned, start its \
+         producer first, and then seek to the committed offset.",
+        library.transactional_id()
+    );
+    match library {
+        Library::Java => {
+            "Subscribe to the input, and pass consumer.groupMetadata() to sendOffsetsToTransaction."
+                .to_owned()
+        }
+        Library::Librdkafka => {
+            "Subscribe to the input, and pass consumer_group_metadata() to send_offsets_to_transaction."
+                .to_owned()
+        }
+        Library::FranzGo => {
+            "Use a GroupTransactSession, which sends its member id with the offsets.".to_owned()
+        }
+        Library::Aiokafka | Library::KafkaJs => {
+            format!("This library sends no member id with offsets, so use {id_per_partition}")
+        }
+        Library::Sarama | Library::KafkaPython | Library::Other => format!(
+            "Give each instance one producer with a stable id of its own, and send the consumer's group metadata \
+             with the offsets. If the library cannot send that, use {id_per_partition}"
+        ),
     }
 }
 
@@ -92,7 +142,7 @@ fn slow_steps(library: Library) -> String {
             "Add this id to the broker's ottla.transactions.early.ack.pattern, so that its steps don't wait. A crash \
              of the leader then aborts its current transaction."
         }
-        Library::Sarama | Library::Python | Library::Other => {
+        Library::Sarama | Library::KafkaPython | Library::Aiokafka | Library::KafkaJs | Library::Other => {
             "Process more records per transaction, or give the cluster a WAL."
         }
     }
@@ -105,10 +155,12 @@ fn auto_commit(library: Library) -> String {
         "kgo.DisableAutoCommit()",
         "Consumer.Offsets.AutoCommit.Enable = false",
         "enable_auto_commit=False",
+        "autoCommit: false",
     ]);
     let method = match library {
         Library::Java => "sendOffsetsToTransaction",
-        Library::Librdkafka | Library::Python => "send_offsets_to_transaction",
+        Library::Librdkafka | Library::KafkaPython | Library::Aiokafka => "send_offsets_to_transaction",
+        Library::KafkaJs => "transaction.sendOffsets",
         Library::FranzGo => "GroupTransactSession.End",
         Library::Sarama => "AddMessageToTxn",
         Library::Other => "the producer's transaction",
@@ -118,11 +170,13 @@ fn auto_commit(library: Library) -> String {
     )
 }
 
-fn off_by_one(library: Library) -> String {
+fn next_offset(library: Library) -> String {
     let source = match library {
         Library::Java => "record.offset() + 1, or ConsumerRecords.nextOffsets()",
         Library::Librdkafka => "the message's offset + 1, or the consumer's position()",
-        Library::FranzGo | Library::Sarama | Library::Python | Library::Other => {
+        Library::KafkaJs => "(BigInt(message.offset) + 1n).toString(), because offsets are strings",
+        Library::Other => "the last record's offset + 1, added as numbers and not as strings",
+        Library::FranzGo | Library::Sarama | Library::KafkaPython | Library::Aiokafka => {
             "the last record's offset + 1"
         }
     };
@@ -131,15 +185,19 @@ fn off_by_one(library: Library) -> String {
 
 fn no_rewind(library: Library) -> String {
     let action = match library {
-        Library::Java => "After abortTransaction(), seek() each assigned partition to its committed() offset",
-        Library::Librdkafka | Library::Python => {
-            "After abort_transaction(), seek() each assigned partition to its committed() offset"
+        Library::Java => {
+            "After abortTransaction(), seek() each partition to its first record in the aborted batch"
+        }
+        Library::Librdkafka | Library::KafkaPython | Library::Aiokafka => {
+            "After abort_transaction(), seek() each partition to its first record in the aborted batch"
         }
         Library::FranzGo => "Use a GroupTransactSession, which rewinds after an abort",
         Library::Sarama => {
             "After AbortTxn(), end the consumer group session so that it restarts at the committed offsets"
         }
-        Library::Other => "After an abort, seek each assigned partition to its committed offset",
+        Library::KafkaJs | Library::Other => {
+            "After an abort, seek() each partition to its first record in the aborted batch"
+        }
     };
     format!("{action}. No change is needed if the application retried those records from memory.")
 }

@@ -109,4 +109,11 @@ pub enum InputPosition {
     },
     /// After the last record.
     CaughtUp,
+    /// After the end offset, where no consumer can have been.
+    BeyondEnd {
+        /// The end offset.
+        end: i64,
+        /// A proxy knows only the end that the last Fetch through it has shown.
+        is_certain: bool,
+    },
 }

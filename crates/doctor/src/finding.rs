@@ -24,6 +24,14 @@ pub enum Code {
     TransactionTimeout,
     /// A pipeline spends most of its time waiting for the steps inside its transactions to become durable.
     SlowTransactionSteps,
+    /// Two committed transactions have processed the same input.
+    DuplicateProcessing,
+    /// A partition has passed to another transactional id, and nothing fences its former owner.
+    UnfencedOffsets,
+    /// A committed offset lies beyond the end of its partition.
+    OffsetBeyondEnd,
+    /// A group reads a partition whose offset its transactions never carry.
+    UncommittedPartition,
 }
 
 impl Code {
@@ -37,6 +45,10 @@ impl Code {
         Code::TransactionalIdPerTransaction,
         Code::TransactionTimeout,
         Code::SlowTransactionSteps,
+        Code::DuplicateProcessing,
+        Code::UnfencedOffsets,
+        Code::OffsetBeyondEnd,
+        Code::UncommittedPartition,
     ];
 
     /// The stable name, as in JSON, logs and metrics.
@@ -50,6 +62,10 @@ impl Code {
             Code::TransactionalIdPerTransaction => "transactional-id-per-transaction",
             Code::TransactionTimeout => "transaction-timeout",
             Code::SlowTransactionSteps => "slow-transaction-steps",
+            Code::DuplicateProcessing => "duplicate-processing",
+            Code::UnfencedOffsets => "unfenced-offsets",
+            Code::OffsetBeyondEnd => "offset-beyond-end",
+            Code::UncommittedPartition => "uncommitted-partition",
         }
     }
 
@@ -57,7 +73,7 @@ impl Code {
         match self {
             Code::AutoCommit => "Offsets are committed outside transactions, so a failure can lose records.",
             Code::OffsetOffByOne => {
-                "Committed offsets are one too low, so each restart or rebalance processes a record twice."
+                "Committed offsets look one too low, which makes each restart process a record twice."
             }
             Code::NoRewind => "The consumer did not rewind after an abort, so records may have been skipped.",
             Code::ReadUncommitted => "A consumer received records from an aborted transaction.",
@@ -68,6 +84,18 @@ impl Code {
             Code::TransactionTimeout => "A transaction took longer than its timeout and was aborted.",
             Code::SlowTransactionSteps => {
                 "A pipeline spends most of its time waiting for the steps inside its transactions."
+            }
+            Code::DuplicateProcessing => {
+                "Two committed transactions processed the same records, so their output is duplicated."
+            }
+            Code::UnfencedOffsets => {
+                "Offsets are sent without a member id, so a rebalance can process records twice."
+            }
+            Code::OffsetBeyondEnd => {
+                "A committed offset is beyond the end of its partition, so a restart skips or repeats records."
+            }
+            Code::UncommittedPartition => {
+                "A partition is read but never committed, so each restart may process its records again."
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::event::{InputPosition, TransactionalRequest};
 use crate::finding::Client;
+use crate::handover::{Commit, Handover};
 use crate::producer::Owner;
 use crate::symptom::{CommitMoment, Evidence};
 use std::net::IpAddr;
@@ -50,6 +51,9 @@ pub(crate) struct Input {
     last_record_commits: u32,
     last_record_weight: u32,
     new_ids: u32,
+    /// The observer's count of aborts when a consumer last fetched from the committed offset or before it.
+    rewound_after_aborts: u64,
+    pub(crate) handover: Handover,
 }
 
 #[derive(Debug)]
@@ -76,6 +80,8 @@ impl Input {
             last_record_commits: 0,
             last_record_weight: 0,
             new_ids: 0,
+            rewound_after_aborts: 0,
+            handover: Handover::new(request.now),
         }
     }
 
@@ -112,10 +118,18 @@ impl Input {
         (Some(offset) > from).then_some((evidence, client))
     }
 
-    pub(crate) fn fetch(&mut self, host: IpAddr, offset: i64) {
+    pub(crate) fn fetch(&mut self, host: IpAddr, offset: i64, aborts: u64) {
+        if Some(offset) <= self.committed {
+            self.rewound_after_aborts = aborts;
+        }
         self.sees_fetches |= host == self.host;
         self.is_refetched |= offset < self.sent;
         self.unread_end.take_if(|end| offset < *end);
+    }
+
+    /// Whether the records of the abort with this number were fetched again.
+    pub(crate) fn is_rewound_after(&self, abort: u64) -> bool {
+        (self.is_aborted && self.is_refetched) || (1..=self.rewound_after_aborts).contains(&abort)
     }
 
     pub(crate) fn abort(&mut self) {
@@ -127,7 +141,7 @@ impl Input {
     }
 
     /// Whether a commit passes the records of an aborted transaction that were not fetched again.
-    pub(crate) fn judge_rewind(&mut self, offset: i64) -> Option<Evidence> {
+    fn judge_rewind(&mut self, offset: i64) -> Option<Evidence> {
         // The same offset again is a retry from memory.
         let aborted_end =
             self.unread_end.take().filter(|end| offset > *end && Some(*end) > self.committed)?;
@@ -135,12 +149,7 @@ impl Input {
     }
 
     /// Whether commits keep pointing at the last record instead of after it.
-    pub(crate) fn judge_position(
-        &mut self,
-        offset: i64,
-        position: InputPosition,
-        owner: &Owner,
-    ) -> Option<Evidence> {
+    fn judge_position(&mut self, offset: i64, position: InputPosition, owner: &Owner) -> Option<Evidence> {
         let InputPosition::AtLastRecord { splits_batch, is_log_start } = position else {
             self.last_record_commits = 0;
             self.last_record_weight = 0;
@@ -166,7 +175,7 @@ impl Input {
     }
 
     /// Whether each transaction has its own id. The producers of a pool start before their turn, and so do not count.
-    pub(crate) fn judge_id(&mut self, now: i64, owner: &Owner) -> Option<Evidence> {
+    fn judge_id(&mut self, now: i64, owner: &Owner) -> Option<Evidence> {
         let Some(start) = owner.start.filter(|start| start.is_new_id && owner.transactions == 1) else {
             self.new_ids = 0;
             return None;
@@ -177,9 +186,27 @@ impl Input {
         (self.new_ids >= NEW_IDS).then_some(Evidence::NewIds { count: self.new_ids })
     }
 
-    pub(crate) fn commit(&mut self, now: i64, offset: i64) {
+    /// Applies the rules to a committed offset.
+    pub(crate) fn commit(
+        &mut self,
+        commit: Commit<'_>,
+        offset: i64,
+        position: InputPosition,
+        would_see_rewind: bool,
+    ) -> [Option<Evidence>; 5] {
+        let evidence = [
+            Evidence::beyond_end(offset, position),
+            self.judge_rewind(offset).filter(|_| would_see_rewind),
+            self.judge_position(offset, position, commit.owner),
+            self.judge_id(commit.now, commit.owner),
+            self.handover.judge(commit, offset, !self.member.is_empty()),
+        ];
+        if Some(offset) > self.committed {
+            self.handover.advance(commit, offset, position);
+        }
         self.committed = Some(offset);
-        self.committed_at = now;
+        self.committed_at = commit.now;
+        evidence
     }
 
     /// Whether a commit outside a transaction comes from the consumer whose offsets the transactions carry.
@@ -195,6 +222,7 @@ impl Input {
     /// An administrator or another consumer has moved the group.
     pub(crate) fn reset(&mut self, offset: i64) {
         self.committed = Some(offset);
+        self.handover.reset();
         self.unread_end = None;
         self.plain_commit = None;
     }
@@ -204,6 +232,7 @@ impl Input {
         &mut self,
         offset: i64,
         last_transaction: CommitMoment,
+        may_have_rewound: bool,
         client: impl FnOnce() -> Client,
     ) -> Option<(Evidence, Client)> {
         let from = self.committed;
@@ -219,7 +248,10 @@ impl Input {
         let client = client();
         self.plain_commit = Some(Box::new(PlainCommit { from: first_of_series, client: client.clone() }));
         let moment = match last_transaction {
-            CommitMoment::BetweenTransactions if self.is_aborted => CommitMoment::AfterAbort,
+            CommitMoment::AfterAbort if may_have_rewound => CommitMoment::BetweenTransactions,
+            CommitMoment::BetweenTransactions if self.is_aborted && !may_have_rewound => {
+                CommitMoment::AfterAbort
+            }
             moment => moment,
         };
         Some((Evidence::PlainCommit { from, to: offset, moment }, client))

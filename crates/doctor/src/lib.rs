@@ -9,9 +9,11 @@
 #![forbid(unsafe_code)]
 
 mod advice;
+mod coverage;
 mod event;
 mod finding;
 mod findings;
+mod handover;
 mod input;
 mod observer;
 mod producer;
@@ -20,8 +22,10 @@ mod story;
 mod symptom;
 mod table;
 mod traffic;
+mod uncommitted;
 mod waits;
 
+pub use coverage::{CheckedGroup, Coverage};
 pub use event::{
     Ending, InputPosition, Membership, Partition, ProducerKey, Sender, TopicKey, TransactionalRequest,
 };

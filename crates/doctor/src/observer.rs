@@ -1,5 +1,8 @@
 //! Receives what clients have done, and applies the rules to it. Its memory and its work per event are bounded.
 
+mod ending;
+
+use crate::coverage::{CommitCounts, Coverage};
 use crate::event::{
     Ending, InputPosition, MAX_NAME_BYTES, Membership, Partition, Sender, TransactionalRequest,
 };
@@ -8,6 +11,7 @@ use crate::producer::{Disturbances, Producer};
 use crate::story::{InputRow, TransactionStory};
 use crate::symptom::{CommitMoment, Evidence, Symptom, TopicNames};
 use crate::table::Table;
+use crate::uncommitted::UncommittedPartitions;
 use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Arc;
@@ -24,6 +28,9 @@ pub struct Observer {
     inputs: Table<Partition, Vec<Input>>,
     /// The transactional id that has last sent the offsets of each member.
     members: Table<Box<str>, Arc<str>>,
+    uncommitted: UncommittedPartitions,
+    commits: CommitCounts,
+    aborts: u64,
     symptoms: Vec<Symptom>,
     disturbances: Disturbances,
     sees_all_fetches: bool,
@@ -35,6 +42,9 @@ impl Default for Observer {
             producers: Table::new(MAX_TRANSACTIONAL_IDS),
             inputs: Table::new(MAX_INPUT_PARTITIONS),
             members: Table::new(MAX_TRANSACTIONAL_IDS),
+            uncommitted: UncommittedPartitions::default(),
+            commits: CommitCounts::default(),
+            aborts: 0,
             symptoms: Vec::new(),
             disturbances: Disturbances::default(),
             sees_all_fetches: true,
@@ -65,9 +75,14 @@ impl Observer {
         }
     }
 
-    /// Whether any group consumes in transactions. Until then, fetches and plain commits need not be reported.
+    /// Whether any group may consume in transactions. Until then, fetches and heartbeats need not be reported.
     pub fn has_inputs(&self) -> bool {
-        !self.inputs.is_empty()
+        !self.inputs.is_empty() || (!self.uncommitted.is_empty() && !self.producers.is_empty())
+    }
+
+    /// What has been checked.
+    pub fn coverage(&self) -> Coverage {
+        self.commits.coverage()
     }
 
     /// Whether [`Observer::take_symptoms`] has any.
@@ -126,8 +141,9 @@ impl Observer {
         with_producer(&mut self.producers, request, |producer| {
             let Some(transaction) = producer.continue_transaction(request) else { return };
             for (partition, offset) in offsets {
+                self.uncommitted.committed(membership.group, partition);
                 if !transaction.has_room_for_input() {
-                    break;
+                    continue;
                 }
                 let groups = match self.inputs.get_mut(&partition) {
                     Some(groups) => groups,
@@ -145,57 +161,6 @@ impl Observer {
                 transaction.add_input(InputRow { group, partition, from: input.committed, to: offset });
             }
         });
-    }
-
-    /// The transaction of this id has ended. `position` says where a committed offset lies in its partition.
-    pub fn ended(
-        &mut self,
-        now: i64,
-        transactional_id: &str,
-        ending: Ending,
-        position: &dyn Fn(Partition, i64) -> InputPosition,
-    ) {
-        let Some(producer) = self.producers.get_mut(transactional_id) else { return };
-        let was_open = producer.end(now, ending);
-        let Some((transaction, owner)) = producer.last_transaction_and_owner().filter(|_| was_open) else {
-            return;
-        };
-        for InputRow { group, partition, to: offset, .. } in &transaction.inputs {
-            let Some(input) = find(&mut self.inputs, *partition, group) else { continue };
-            if ending != Ending::Commit {
-                input.abort();
-                continue;
-            }
-            let position =
-                if owner.has_caught_up { InputPosition::CaughtUp } else { position(*partition, *offset) };
-            owner.has_caught_up = position == InputPosition::CaughtUp;
-            // A change of the cluster moves partitions, so the rewind may have gone to another node.
-            let has_stayed = self.disturbances.cluster_change.is_none_or(|time| time < input.committed_at);
-            let would_see_rewind = has_stayed && (self.sees_all_fetches || input.sees_fetches);
-            let skipped = input.judge_rewind(*offset).filter(|_| would_see_rewind);
-            let too_low = input.judge_position(*offset, position, owner);
-            let new_ids = input.judge_id(now, owner);
-            input.commit(now, *offset);
-            if skipped.is_none() && too_low.is_none() && new_ids.is_none() {
-                continue;
-            }
-            for evidence in [skipped, too_low, new_ids].into_iter().flatten() {
-                let clients = vec![owner.client.clone()];
-                self.symptoms.push(Symptom { clients, ..of_input(input, *partition, evidence) });
-            }
-        }
-        if let Some(input) = transaction.inputs.first().filter(|_| ending == Ending::Commit)
-            && let Some(evidence) = owner.waits.judge_commit(now)
-        {
-            self.symptoms.push(Symptom {
-                evidence,
-                group: Some(Arc::clone(&input.group)),
-                transactional_id: Some(transactional_id.into()),
-                partition: None,
-                clients: vec![owner.client.clone()],
-            });
-        }
-        transaction.shrink();
     }
 
     /// A step inside a transaction of this id has waited for the log until now.
@@ -222,7 +187,48 @@ impl Observer {
     /// A request was refused because its epoch is outdated. Returns the timeout in milliseconds if that is the cause.
     pub fn refused(&mut self, request: &TransactionalRequest<'_>) -> Option<i64> {
         let producer = self.producers.get_mut(request.transactional_id)?;
-        producer.judge_refusal(request, self.disturbances, &mut self.symptoms)
+        let input = producer.only_input().and_then(|row| find(&mut self.inputs, row.partition, &row.group));
+        let handed_over_at = input.map(|input| input.handover.requested_at);
+        producer.judge_refusal(request, self.disturbances, handed_over_at, &mut self.symptoms)
+    }
+
+    /// A client has asked for these committed offsets, as a consumer does when it receives partitions.
+    pub fn positions_requested(
+        &mut self,
+        now: i64,
+        sender: Sender<'_>,
+        group: &str,
+        partitions: impl Iterator<Item = Partition>,
+    ) {
+        for partition in partitions.filter(|_| group.len() <= MAX_NAME_BYTES) {
+            match find(&mut self.inputs, partition, group) {
+                Some(input) => input.handover.request_position(now, input.committed),
+                None => self.uncommitted.watch(sender, group, partition),
+            }
+        }
+    }
+
+    /// Says where an offset lies that was committed outside a transaction.
+    pub fn plain_position(
+        &mut self,
+        sender: Sender<'_>,
+        membership: Membership<'_>,
+        partition: Partition,
+        offset: i64,
+        position: InputPosition,
+    ) {
+        let InputPosition::BeyondEnd { end, is_certain } = position else { return };
+        if membership.group.len() <= MAX_NAME_BYTES {
+            // A tool may set offsets before it has copied the records.
+            let is_certain = is_certain && !membership.member.is_empty();
+            self.symptoms.push(Symptom {
+                evidence: Evidence::BeyondEnd { offset, end, is_certain },
+                group: Some(membership.group.into()),
+                transactional_id: None,
+                partition: Some(partition),
+                clients: vec![sender.to_client()],
+            });
+        }
     }
 
     /// A client has committed offsets outside a transaction.
@@ -235,8 +241,12 @@ impl Observer {
         // The first symptom of the highest severity stands for the request.
         let mut worst: Option<Symptom> = None;
         for (partition, offset) in offsets {
+            self.uncommitted.committed(membership.group, partition);
             let Some(input) = find(&mut self.inputs, partition, membership.group) else { continue };
-            let last = self.producers.get(&input.transactional_id).and_then(|one| one.transactions().next());
+            let producer = self.producers.get(&input.transactional_id);
+            let last = producer.and_then(|producer| producer.transactions().next());
+            let may_have_rewound = !self.sees_all_fetches
+                || input.is_rewound_after(producer.map_or(0, |producer| producer.last_abort));
             let moment = match last.map(|transaction| transaction.end) {
                 Some(None) => CommitMoment::DuringTransaction,
                 Some(Some((_, Ending::Commit))) | None => CommitMoment::BetweenTransactions,
@@ -246,7 +256,7 @@ impl Observer {
             if !input.is_own_consumer(membership.member, sender.address.ip(), is_open) {
                 input.reset(offset);
             } else if let Some((evidence, consumer)) =
-                input.commit_plainly(offset, moment, || sender.to_client())
+                input.commit_plainly(offset, moment, may_have_rewound, || sender.to_client())
             {
                 let symptom = Symptom { clients: vec![consumer], ..of_input(input, partition, evidence) };
                 if worst.as_ref().is_none_or(|worst| worst.severity() < symptom.severity()) {
@@ -258,8 +268,15 @@ impl Observer {
     }
 
     /// A consumer on this host has received records from this offset on.
-    pub fn fetched(&mut self, host: IpAddr, partition: Partition, offset: i64) {
-        self.inputs.get_mut(&partition).into_iter().flatten().for_each(|input| input.fetch(host, offset));
+    pub fn fetched(&mut self, now: i64, host: IpAddr, partition: Partition, offset: i64) {
+        self.inputs
+            .get_mut(&partition)
+            .into_iter()
+            .flatten()
+            .for_each(|input| input.fetch(host, offset, self.aborts));
+        if !self.uncommitted.is_empty() {
+            self.symptoms.extend(self.uncommitted.fetched(now, host, partition, offset, &self.commits));
+        }
     }
 
     /// A read_uncommitted consumer has received an aborted transaction. The range goes from its first record to its

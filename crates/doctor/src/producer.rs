@@ -3,7 +3,7 @@
 
 use crate::event::{Ending, ProducerKey, TransactionalRequest};
 use crate::finding::Client;
-use crate::story::Transaction;
+use crate::story::{InputRow, Transaction};
 use crate::symptom::{DelayCause, Evidence, Symptom};
 use crate::waits::StepWaits;
 use std::collections::VecDeque;
@@ -26,6 +26,8 @@ pub(crate) struct Producer {
     fencings: VecDeque<i64>,
     /// No transaction has committed since the id was created, or since the last timeout.
     is_stuck: bool,
+    /// The number of its last abort among all that the observer has seen; 0 for none.
+    pub(crate) last_abort: u64,
 }
 
 /// The last times at which the broker itself may have caused trouble for clients.
@@ -46,6 +48,7 @@ pub(crate) struct Owner {
     /// None if its InitProducerId was not observed.
     pub(crate) start: Option<OwnerStart>,
     pub(crate) transactions: u64,
+    pub(crate) committed_at: i64,
     /// It has committed an offset after the last record, which a producer that omits the + 1 never does.
     pub(crate) has_caught_up: bool,
     pub(crate) waits: StepWaits,
@@ -82,6 +85,7 @@ impl Producer {
             transactions: VecDeque::new(),
             fencings: VecDeque::new(),
             is_stuck: false,
+            last_abort: 0,
         }
     }
 
@@ -120,6 +124,12 @@ impl Producer {
     /// Newest first.
     pub(crate) fn transactions(&self) -> impl Iterator<Item = &Transaction> {
         self.transactions.iter().rev()
+    }
+
+    /// The input of an id that is tied to one partition, as in clients that send no member id.
+    pub(crate) fn only_input(&self) -> Option<&InputRow> {
+        let mut rows = self.transactions.iter().flat_map(|transaction| &transaction.inputs);
+        rows.next().filter(|first| rows.all(|row| row.partition == first.partition))
     }
 
     pub(crate) fn open(&self) -> Option<&Transaction> {
@@ -210,10 +220,12 @@ impl Producer {
     }
 
     /// Finds out why a request was refused as fenced. Returns the timeout if that is the cause.
+    /// `handed_over_at` is when a consumer last took over the id's only partition, which is meant to fence.
     pub(crate) fn judge_refusal(
         &mut self,
         request: &TransactionalRequest<'_>,
         disturbances: Disturbances,
+        handed_over_at: Option<i64>,
         symptoms: &mut Vec<Symptom>,
     ) -> Option<i64> {
         let successor = self.owner().client.clone();
@@ -241,7 +253,8 @@ impl Producer {
             }
             return Some(timeout_ms);
         }
-        if owner.is_fenced && !std::mem::replace(&mut owner.has_returned, true) {
+        let is_intended = handed_over_at.is_some() && handed_over_at >= owner.start.map(|start| start.at);
+        if owner.is_fenced && !std::mem::replace(&mut owner.has_returned, true) && !is_intended {
             self.fencings
                 .retain(|at| request.now - at < FENCING_WINDOW_MS && Some(*at) > disturbances.cluster_change);
             self.fencings.push_back(request.now);
@@ -266,6 +279,7 @@ impl Owner {
             first: request.producer,
             start: None,
             transactions: 0,
+            committed_at: i64::MIN,
             has_caught_up: false,
             waits: StepWaits::default(),
             is_fenced: false,

@@ -3,6 +3,7 @@
 use crate::event::{Ending, Partition, ProducerKey};
 use crate::symptom::TopicNames;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -30,6 +31,33 @@ pub struct TransactionStory {
     pub produced: Vec<ProducedRecords>,
     /// Whether it had more partitions than are listed.
     pub has_more: bool,
+}
+
+impl TransactionStory {
+    /// Its input in a few words, such as `30 offsets of orders`.
+    pub fn consumed_summary(&self) -> String {
+        let counts = self.consumed.iter().map(|row| row.from.map(|from| row.to.saturating_sub(from)));
+        let count =
+            counts.collect::<Option<Vec<_>>>().map(|counts| counts.into_iter().fold(0, i64::saturating_add));
+        self.summary(count, "offset", "of", self.consumed.iter().map(|row| &*row.topic).collect())
+    }
+
+    /// Its output in a few words, such as `30 records to receipts`.
+    pub fn produced_summary(&self) -> String {
+        let count = self.produced.iter().map(|row| row.records).fold(0, i64::saturating_add);
+        self.summary(Some(count), "record", "to", self.produced.iter().map(|row| &*row.topic).collect())
+    }
+
+    fn summary(&self, count: Option<i64>, noun: &str, preposition: &str, topics: BTreeSet<&str>) -> String {
+        let topics = Vec::from_iter(topics).join(", ");
+        match count {
+            _ if topics.is_empty() => "nothing".to_owned(),
+            None => topics,
+            Some(count) if self.has_more => format!("{count}+ {noun}s {preposition} {topics}"),
+            Some(1) => format!("1 {noun} {preposition} {topics}"),
+            Some(count) => format!("{count} {noun}s {preposition} {topics}"),
+        }
+    }
 }
 
 /// The offset of one partition that a transaction carried.
@@ -114,6 +142,10 @@ impl Transaction {
         } else if self.has_room_for_input() {
             self.inputs.push(row);
         }
+    }
+
+    pub(crate) fn has_output(&self) -> bool {
+        !self.outputs.is_empty()
     }
 
     pub(crate) fn has_room_for_input(&self) -> bool {

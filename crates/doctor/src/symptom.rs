@@ -1,7 +1,7 @@
 //! What a rule has observed, and its wording as a finding.
 
 use crate::advice;
-use crate::event::{Partition, TopicKey};
+use crate::event::{InputPosition, Partition, TopicKey};
 use crate::finding::{Client, Code, Finding, OffsetRange, Severity};
 use std::sync::Arc;
 
@@ -28,6 +28,11 @@ pub(crate) enum Evidence {
     NewIds { count: u32 },
     LateRequest { timeout_ms: i64, age_ms: i64, cause: DelayCause },
     StepWaits { percent: i64, within_ms: i64 },
+    RepeatedLastRecord { offset: i64 },
+    RepeatedInput { from: Option<i64>, to: i64 },
+    UnfencedHandover,
+    BeyondEnd { offset: i64, end: i64, is_certain: bool },
+    NeverCommitted { first: i64, others: u64, is_repeated: bool },
 }
 
 /// Why a transaction has timed out.
@@ -42,7 +47,7 @@ pub(crate) enum DelayCause {
 /// When a consumer has committed an offset by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CommitMoment {
-    /// After a transaction that committed. An application may do that for records that have no output.
+    /// After a commit or a rewind. An application may do that for records that have no output.
     BetweenTransactions,
     DuringTransaction,
     AfterAbort,
@@ -54,27 +59,37 @@ impl Symptom {
     pub(crate) fn code(&self) -> Code {
         match self.evidence {
             Evidence::PlainCommit { .. } => Code::AutoCommit,
-            Evidence::LastRecordCommits { .. } => Code::OffsetOffByOne,
+            Evidence::LastRecordCommits { .. } | Evidence::RepeatedLastRecord { .. } => Code::OffsetOffByOne,
             Evidence::SkippedRecords { .. } => Code::NoRewind,
             Evidence::AbortedRecords { .. } => Code::ReadUncommitted,
             Evidence::FencedProducers { .. } => Code::SharedTransactionalId,
             Evidence::NewIds { .. } => Code::TransactionalIdPerTransaction,
             Evidence::LateRequest { .. } => Code::TransactionTimeout,
             Evidence::StepWaits { .. } => Code::SlowTransactionSteps,
+            Evidence::RepeatedInput { .. } => Code::DuplicateProcessing,
+            Evidence::UnfencedHandover => Code::UnfencedOffsets,
+            Evidence::BeyondEnd { .. } => Code::OffsetBeyondEnd,
+            Evidence::NeverCommitted { .. } => Code::UncommittedPartition,
         }
     }
 
     pub(crate) fn severity(&self) -> Severity {
         match self.evidence {
             Evidence::PlainCommit { moment: CommitMoment::BetweenTransactions, .. }
+            | Evidence::LastRecordCommits { .. }
+            | Evidence::NewIds { .. }
+            | Evidence::UnfencedHandover
+            | Evidence::BeyondEnd { is_certain: false, .. }
+            | Evidence::NeverCommitted { .. }
             | Evidence::SkippedRecords { .. }
             | Evidence::AbortedRecords { .. }
             | Evidence::StepWaits { .. }
             | Evidence::LateRequest { cause: DelayCause::Broker | DelayCause::Unclear, .. } => Severity::Note,
             Evidence::PlainCommit { .. }
-            | Evidence::LastRecordCommits { .. }
+            | Evidence::RepeatedLastRecord { .. }
+            | Evidence::RepeatedInput { .. }
+            | Evidence::BeyondEnd { .. }
             | Evidence::FencedProducers { .. }
-            | Evidence::NewIds { .. }
             | Evidence::LateRequest { .. } => Severity::Warning,
         }
     }
@@ -95,7 +110,7 @@ impl Symptom {
             offsets: self.evidence.offsets(),
             clients: self.clients.clone(),
             evidence: self.evidence.describe(&place),
-            fix: advice::fix(code, self.clients.first().and_then(|client| client.library.as_deref())),
+            fix: advice::fix(code, self.clients.first()),
             count: 1,
             first_seen_ms: now,
             last_seen_ms: now,
@@ -104,11 +119,17 @@ impl Symptom {
 }
 
 impl Evidence {
+    pub(crate) fn beyond_end(offset: i64, position: InputPosition) -> Option<Evidence> {
+        let InputPosition::BeyondEnd { end, is_certain } = position else { return None };
+        Some(Evidence::BeyondEnd { offset, end, is_certain })
+    }
+
     fn offsets(self) -> Option<OffsetRange> {
         let before = |first, end: i64| Some(OffsetRange { first, last: end.saturating_sub(1) });
         match self {
-            Evidence::PlainCommit { from, to, .. } => before(from, to),
-            Evidence::LastRecordCommits { offset, .. } => {
+            Evidence::PlainCommit { from, to, .. } | Evidence::RepeatedInput { from, to } => before(from, to),
+            Evidence::BeyondEnd { offset, end, .. } => before(Some(end), offset),
+            Evidence::LastRecordCommits { offset, .. } | Evidence::RepeatedLastRecord { offset } => {
                 Some(OffsetRange { first: Some(offset), last: offset })
             }
             Evidence::SkippedRecords { from, aborted_end, .. } => before(from, aborted_end),
@@ -116,6 +137,8 @@ impl Evidence {
             Evidence::FencedProducers { .. }
             | Evidence::NewIds { .. }
             | Evidence::LateRequest { .. }
+            | Evidence::UnfencedHandover
+            | Evidence::NeverCommitted { .. }
             | Evidence::StepWaits { .. } => None,
         }
     }
@@ -143,7 +166,30 @@ impl Evidence {
             }
             Evidence::LastRecordCommits { times, .. } => format!(
                 "{times} transactions in a row committed the offset of the last record, most recently {records}. \
-                 The group will read that record again."
+                 The group will read that record again, which is right if it has not been processed yet."
+            ),
+            Evidence::RepeatedLastRecord { .. } => format!(
+                "A transaction committed {records}, which was the last record. After a restart or rebalance, the \
+                 next one wrote output and committed the same offset."
+            ),
+            Evidence::RepeatedInput { .. } => format!(
+                "This transaction wrote output for {records}, after a transaction with another id had committed them."
+            ),
+            Evidence::UnfencedHandover => format!(
+                "{place} passed to another transactional id. Its offsets carry no member id, so the broker would \
+                 still accept a transaction of the former owner."
+            ),
+            Evidence::BeyondEnd { offset, end, .. } => {
+                format!("The group committed offset {offset}, but {place} was last seen to end at {end}.")
+            }
+            Evidence::NeverCommitted { first, others, is_repeated } => format!(
+                "The group fetched {place} from offset {first}. Of its transactions since then, {others} in all, \
+                 none carried an offset for that partition.{}",
+                if is_repeated {
+                    " After a restart or rebalance, it fetched the same records again."
+                } else {
+                    ""
+                }
             ),
             Evidence::SkippedRecords { committed, .. } => format!(
                 "The transaction that consumed {records} was aborted. The consumer did not fetch those records \

@@ -153,8 +153,21 @@ impl Rules {
             Body::Metadata => self.topics.learn(&exchange.decode()?),
             Body::Fetch { is_uncommitted } => {
                 let response: FetchResponse = exchange.decode()?;
-                let reader = is_uncommitted.then_some(exchange.connection);
-                self.fetches.read(&response, exchange.sender, reader, &mut self.topics, &mut self.observer);
+                self.fetches.read(
+                    &response,
+                    &exchange,
+                    *is_uncommitted,
+                    &mut self.topics,
+                    &mut self.observer,
+                );
+            }
+            Body::OffsetFetch { group, partitions } => {
+                self.observer.positions_requested(
+                    exchange.now,
+                    exchange.sender,
+                    group,
+                    partitions.iter().copied(),
+                );
             }
             Body::InitProducerId(request) => self.init_producer_id(request, exchange)?,
             Body::Produce { transactional_id, producer, batches } => {
@@ -207,6 +220,17 @@ impl Rules {
                 if response.topics.iter().flat_map(|topic| &topic.partitions).all(|row| row.error_code == 0) {
                     let membership = Membership { group, member };
                     self.observer.offsets_committed(exchange.sender, membership, offsets.iter().copied());
+                    // An administrator has not fetched, and may know a later end.
+                    for (partition, offset) in offsets.iter().filter(|_| !member.is_empty()) {
+                        let position = self.fetches.position(*partition, *offset);
+                        self.observer.plain_position(
+                            exchange.sender,
+                            membership,
+                            *partition,
+                            *offset,
+                            position,
+                        );
+                    }
                 }
             }
         }

@@ -1,6 +1,9 @@
 //! Each rule with the mistake that it must find, and with the correct applications that look similar.
 #![cfg(test)]
 
+#[path = "rules/outcomes.rs"]
+mod outcomes;
+
 use ottla_doctor::{
     Code, Ending, Finding, Findings, InputPosition, Membership, Observer, Partition, ProducerKey,
     RETENTION_MS, Sender, Severity, Silences, TopicKey, TransactionalRequest, Update,
@@ -162,20 +165,20 @@ fn a_plain_commit_of_the_same_offset_of_another_member_or_of_an_administrator_is
 }
 
 #[test]
-fn three_commits_that_split_the_last_batch_are_off_by_one() {
+fn three_commits_that_split_the_last_batch_look_off_by_one() {
     let mut run = Run::new();
     [4, 9].into_iter().for_each(|offset| run.commit(offset, SPLIT_BATCH));
     assert_eq!(run.found(), []);
     run.commit(14, SPLIT_BATCH);
-    assert_eq!(run.found(), [(Code::OffsetOffByOne, Severity::Warning)]);
+    assert_eq!(run.found(), [(Code::OffsetOffByOne, Severity::Note)]);
 }
 
 #[test]
-fn single_records_are_off_by_one_if_the_first_commit_made_no_progress() {
+fn single_records_look_off_by_one_if_the_first_commit_made_no_progress() {
     let mut run = Run::new();
     run.commit(0, InputPosition::AtLastRecord { splits_batch: false, is_log_start: true });
     [1, 2].into_iter().for_each(|offset| run.commit(offset, OWN_BATCH));
-    assert_eq!(run.found(), [(Code::OffsetOffByOne, Severity::Warning)]);
+    assert_eq!(run.found(), [(Code::OffsetOffByOne, Severity::Note)]);
 }
 
 #[test]
@@ -195,7 +198,7 @@ fn a_commit_past_aborted_records_names_them() {
     let mut run = Run::new();
     run.process(5, Ending::Commit);
     run.process(10, Ending::Abort);
-    run.observer.fetched(sender().address.ip(), INPUT, 10);
+    run.observer.fetched(run.now, sender().address.ip(), INPUT, 10);
     run.process(15, Ending::Abort);
     run.process(20, Ending::Commit);
     assert_eq!(run.found(), [(Code::NoRewind, Severity::Note)]);
@@ -205,7 +208,7 @@ fn a_commit_past_aborted_records_names_them() {
 #[test]
 fn a_rewind_a_retry_from_memory_and_a_restart_skip_nothing() {
     let recoveries: [fn(&mut Run); 4] = [
-        |run| run.observer.fetched(sender().address.ip(), INPUT, 5),
+        |run| run.observer.fetched(run.now, sender().address.ip(), INPUT, 5),
         |run| run.process(10, Ending::Commit),
         |run| run.member = "successor",
         // The rewind may have gone to another node.
@@ -221,7 +224,7 @@ fn a_rewind_a_retry_from_memory_and_a_restart_skip_nothing() {
     }
     let rewinds_before_the_abort = after_first_commit(|run| {
         run.send(10);
-        run.observer.fetched(sender().address.ip(), INPUT, 5);
+        run.observer.fetched(run.now, sender().address.ip(), INPUT, 5);
         run.end(Ending::Abort, InputPosition::Behind);
         run.process(15, Ending::Commit);
     });
@@ -233,18 +236,18 @@ fn in_a_cluster_a_missing_rewind_counts_only_while_the_consumer_stays_on_this_no
     let skip = |after_abort: fn(&mut Run)| {
         after_first_commit(|run| {
             run.observer.set_sees_all_fetches(false);
-            run.observer.fetched(sender().address.ip(), INPUT, 5);
+            run.observer.fetched(run.now, sender().address.ip(), INPUT, 5);
             run.process(10, Ending::Abort);
             after_abort(run);
             run.process(15, Ending::Commit);
         })
     };
-    let stays = skip(|run| run.observer.fetched(sender().address.ip(), INPUT, 10));
+    let stays = skip(|run| run.observer.fetched(run.now, sender().address.ip(), INPUT, 10));
     assert_eq!(stays, [(Code::NoRewind, Severity::Note)]);
     assert_eq!(skip(|_| {}), [], "the partition may have been reassigned");
     let moves_back = skip(|run| {
         run.observer.cluster_changed(run.now);
-        run.observer.fetched(sender().address.ip(), INPUT, 10);
+        run.observer.fetched(run.now, sender().address.ip(), INPUT, 10);
     });
     assert_eq!(moves_back, []);
 }
@@ -267,9 +270,9 @@ fn an_id_is_shared_if_three_fenced_producers_return_within_minutes() {
 }
 
 #[test]
-fn ten_new_ids_in_a_row_are_a_warning_unless_each_has_its_own_consumer() {
+fn ten_new_ids_in_a_row_are_a_note_unless_each_has_its_own_consumer() {
     for (members, expected) in
-        [(["a", "a"], vec![(Code::TransactionalIdPerTransaction, Severity::Warning)]), (["a", "b"], vec![])]
+        [(["a", "a"], vec![(Code::TransactionalIdPerTransaction, Severity::Note)]), (["a", "b"], vec![])]
     {
         let mut run = Run::new();
         for number in 0..10 {

@@ -50,6 +50,7 @@ impl LostOffsets {
                 OffsetRecord::StagedRestored(_)
                 | OffsetRecord::OffsetsCommitted(_)
                 | OffsetRecord::OffsetsStaged(_)
+                | OffsetRecord::OffsetsRetained(_)
                 | OffsetRecord::OffsetsDeleted(_),
             )
             | LogRecord::Catalog(_)
@@ -108,6 +109,7 @@ impl LostOffsets {
             // These records do not assign offsets.
             LogRecord::Offsets(
                 OffsetRecord::OffsetsStaged(_)
+                | OffsetRecord::OffsetsRetained(_)
                 | OffsetRecord::OffsetsDeleted(_)
                 | OffsetRecord::OffsetsRestored(_)
                 | OffsetRecord::StagedRestored(_),

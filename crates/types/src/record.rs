@@ -42,8 +42,8 @@ pub use node::{
     LevelRaised, Node, NodeAddress, NodeRecord, ObjectsReserved, SettingsAccepted, SharedSettings,
 };
 pub use offsets::{
-    CommittedOffset, OffsetRecord, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsStaged,
-    StagedRestored,
+    CommittedOffset, OffsetRecord, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsRetained,
+    OffsetsStaged, StagedRestored,
 };
 pub use partition::{
     AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchReferenced, BatchesAdopted,
@@ -184,6 +184,7 @@ records! {
         OffsetsCommitted(OffsetsCommitted),
         OffsetsStaged(OffsetsStaged),
         OffsetsDeleted(OffsetsDeleted),
+        OffsetsRetained(OffsetsRetained),
         OffsetsRestored(OffsetsRestored),
         StagedRestored(StagedRestored),
     }

@@ -1,5 +1,4 @@
 //! OffsetCommit 2-10: commits offsets outside a transaction.
-//! Left out: the retention time of versions 2 to 4 is ignored; offsets.retention.minutes applies to all.
 
 use super::AnswerError;
 use super::common::authorization::{GROUP_DENIED, Verdict};
@@ -16,6 +15,7 @@ use crate::session::Session;
 use ottla_core::groups::CommitFencing;
 use ottla_core::offsets::{CommitOffsets, OffsetError};
 use ottla_doctor::Membership;
+use ottla_types::Millis;
 use ottla_types::acl::Operation;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
@@ -46,7 +46,8 @@ pub(crate) async fn answer(
         request.group_instance_id.as_ref(),
     );
     let topics = topic_offsets(&request.topics, version >= 10);
-    let commit = CommitOffsets { member, topics, knows_member_epochs: version >= 9 };
+    let retention = Some(Millis(request.retention_time_ms)).filter(|time| *time != Millis::NONE);
+    let commit = CommitOffsets { member, topics, retention, knows_member_epochs: version >= 9 };
     // Commits overlap on a connection, so nothing may be awaited before the command is submitted.
     let (results, reset) = if request.generation_id_or_member_epoch < 0 {
         let (results, reset) = OffsetReset::submit(ctx, session, commit).await?;
@@ -60,22 +61,31 @@ pub(crate) async fn answer(
     if let Some(reset) = reset {
         reset.log(session, &request.group_id, &response);
     }
-    if ctx.host.settings().doctor.has_inputs() {
-        report(ctx, session, &request, &response);
-    }
+    report(ctx, session, &request, &response).await;
     Ok(response)
 }
 
 /// Reports the outcome to the rules that find mistakes of applications.
-fn report(ctx: &Context, session: &Session, request: &OffsetCommitRequest, response: &OffsetCommitResponse) {
+async fn report(
+    ctx: &Context,
+    session: &Session,
+    request: &OffsetCommitRequest,
+    response: &OffsetCommitResponse,
+) {
     let membership = Membership { group: &request.group_id, member: &request.member_id };
+    let mut accepted = Vec::new();
     for (topic, results) in request.topics.iter().zip(&response.topics) {
         let rows = topic.partitions.iter().zip(&results.partitions);
         let rows = rows.map(|(row, result)| (row.partition_index, row.committed_offset, result.error_code));
         diagnosis::offsets(ctx, &topic.name, topic.topic_id, rows, |observer, offsets| {
-            observer.offsets_committed(diagnosis::sender(session), membership, offsets);
+            observer.offsets_committed(
+                diagnosis::sender(session),
+                membership,
+                offsets.inspect(|row| accepted.push(*row)),
+            );
         });
     }
+    diagnosis::check_ends(ctx, session, membership, accepted).await;
 }
 
 fn code(error: OffsetError, version: i16) -> ErrorCode {

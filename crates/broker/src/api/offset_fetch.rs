@@ -4,6 +4,7 @@
 mod query;
 
 use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::diagnosis;
 use crate::context::Context;
 use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
@@ -112,7 +113,11 @@ pub(crate) async fn answer(
     let rights = ctx.rights(session);
     // Of all topics, the client sees those that it may describe (S-312).
     let is_visible = |topic: &str| rights.probes(Operation::Describe, Resource::Topic(topic));
+    let is_of_consumer = matches!(&groups[..], [only] if only.topics.is_some());
     let groups = query.read(ctx, groups, is_visible).await?;
+    if let Some(group) = groups.first().filter(|_| is_of_consumer) {
+        diagnosis::positions_requested(ctx, session, group);
+    }
     if version >= 8 {
         return Ok(OffsetFetchResponse { groups, ..Default::default() });
     }

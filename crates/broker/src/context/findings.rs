@@ -8,7 +8,7 @@ use crate::host::Host;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
-use ottla_doctor::{Finding, TransactionStory};
+use ottla_doctor::{Coverage, Finding, TransactionStory};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::sync::Arc;
@@ -26,6 +26,9 @@ pub struct Diagnosis {
     pub findings: Vec<Finding>,
     /// The recent transactions of the id that was asked for, newest first.
     pub transactions: Vec<TransactionStory>,
+    /// None if the leader runs a version that does not count.
+    #[serde(default)]
+    pub checked: Option<Coverage>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -74,6 +77,7 @@ async fn diagnose(host: &Host, request: DiagnosisRequest) -> io::Result<Diagnosi
     Ok(Diagnosis {
         findings: doctor.findings(now, access, request.findings),
         transactions: request.transactional_id.map(|id| doctor.story(access, &id)).unwrap_or_default(),
+        checked: Some(doctor.coverage()),
     })
 }
 

@@ -8,8 +8,8 @@ use crate::observe::log_limit::LogLimit;
 use ottla_core::Shard;
 use ottla_core::partitions::{Isolation, Source};
 use ottla_doctor::{
-    Ending, Finding, Findings, InputPosition, Observer, Partition, Silences, TopicKey, TransactionStory,
-    Update,
+    Coverage, Ending, Finding, Findings, InputPosition, Observer, Partition, Silences, TopicKey,
+    TransactionStory, Update,
 };
 use ottla_sync::Mutex;
 use ottla_types::record::{BatchPlace, TransactionEnded};
@@ -140,6 +140,10 @@ impl Doctor {
         findings
     }
 
+    pub(crate) fn coverage(&self) -> Coverage {
+        self.state.lock().observer.coverage()
+    }
+
     pub(crate) fn story(&self, access: &LiveAccess, transactional_id: &str) -> Vec<TransactionStory> {
         self.state.lock().observer.story(transactional_id, &|key| topic_name(access, key))
     }
@@ -171,9 +175,12 @@ fn topic_name(access: &LiveAccess, key: TopicKey) -> Option<Arc<str>> {
 }
 
 /// Only the tail knows its batches one by one. It has the last record unless the partition has been quiet for long.
-fn input_position(shard: &Shard, at: Partition, offset: Offset) -> InputPosition {
+pub(crate) fn input_position(shard: &Shard, at: Partition, offset: Offset) -> InputPosition {
     let at = TopicPartition { topic: topic_id(at.topic), partition: at.index };
     let Some(partition) = shard.partitions().get(at) else { return InputPosition::Behind };
+    if offset > partition.next_offset() {
+        return InputPosition::BeyondEnd { end: partition.next_offset().0, is_certain: true };
+    }
     let end = partition.high_watermark();
     if offset >= end {
         return InputPosition::CaughtUp;

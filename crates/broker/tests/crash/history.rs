@@ -194,7 +194,7 @@ fn produce_plain(ledger: &Ledger, chance: &mut Chance) -> Produce {
 fn commit(ledger: &Ledger, chance: &mut Chance) -> CommitOffsets {
     let member = nobody(chance);
     let topics = vec![new_offset(ledger, chance)];
-    CommitOffsets { member, topics, knows_member_epochs: true }
+    CommitOffsets { member, topics, knows_member_epochs: true, retention: None }
 }
 
 /// A group without members, used for its offsets only.

@@ -185,7 +185,9 @@ impl World {
         let generation = -1;
         let member = MemberRef { group_id: "group".to_owned(), generation, member_id, instance_id };
         assert_eq!(
-            self.host.submit(CommitOffsets { member, topics, knows_member_epochs: true }).await?,
+            self.host
+                .submit(CommitOffsets { member, topics, knows_member_epochs: true, retention: None })
+                .await?,
             [[Ok(())]]
         );
         Ok(())

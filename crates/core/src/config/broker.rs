@@ -328,8 +328,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "ottla.cluster.level.max",
-        Kind::Int(1, 8),
-        "8",
+        Kind::Int(1, 9),
+        "9",
         "the highest cluster level that this node can join, and the level of any cluster that it creates",
     ),
     fixed(

@@ -14,6 +14,10 @@ pub const FINDING_CODES: &[&str] = &[
     "transactional-id-per-transaction",
     "transaction-timeout",
     "slow-transaction-steps",
+    "duplicate-processing",
+    "unfenced-offsets",
+    "offset-beyond-end",
+    "uncommitted-partition",
 ];
 
 impl Settings {

@@ -85,7 +85,8 @@ impl Groups {
         let (group_id, offsets) = match record {
             OffsetRecord::OffsetsCommitted(committed) => (&committed.group_id, &committed.offsets),
             OffsetRecord::OffsetsStaged(staged) => (&staged.group_id, &staged.offsets),
-            OffsetRecord::OffsetsDeleted(_)
+            OffsetRecord::OffsetsRetained(_)
+            | OffsetRecord::OffsetsDeleted(_)
             | OffsetRecord::OffsetsRestored(_)
             | OffsetRecord::StagedRestored(_) => return,
         };

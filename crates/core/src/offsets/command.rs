@@ -6,7 +6,7 @@ use crate::groups::{CommitFencing, MemberRef};
 use crate::memory::NO_MEMORY;
 use crate::refusal::Rejection;
 use crate::transactions::TransactionError;
-use ottla_types::{Offset, ProducerEpoch, ProducerId};
+use ottla_types::{Millis, Offset, ProducerEpoch, ProducerId};
 use std::fmt::{self, Display};
 
 /// One offset to be committed or staged.
@@ -36,6 +36,8 @@ pub struct TopicOffsets {
 pub struct CommitOffsets {
     /// True from version 9 on. A member of the consumer protocol may not use an older version (G-80).
     pub knows_member_epochs: bool,
+    /// Replaces `offsets.retention.minutes` for these offsets. Versions 2 to 4 can have it.
+    pub retention: Option<Millis>,
     /// For which group, and as which member.
     pub member: MemberRef,
     /// The offsets.

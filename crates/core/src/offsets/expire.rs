@@ -1,6 +1,7 @@
 //! Old offsets, and groups that have nothing left (T-190).
 
 use super::Offsets;
+use super::group::PositionedOffset;
 use crate::catalog::Catalog;
 use crate::effect::Effects;
 use crate::groups::{Group, Groups, RetentionStart};
@@ -61,20 +62,21 @@ impl Offsets {
         let Some(start) = group.retention_start() else { return };
         let (old, remaining) = self.groups.get(group_id).map_or((Vec::new(), 0), |offsets| {
             // Staged offsets stay, and keep the committed offset of their partition.
-            let is_old = |partition: &TopicPartition, commit: Millis| {
-                let since = match start {
-                    RetentionStart::Commit => commit,
-                    RetentionStart::EmptySince(at) => at,
+            let is_old = |partition: &TopicPartition, offset: &PositionedOffset| {
+                let default = catalog.settings().offsets_retention;
+                let (since, retention) = match start {
+                    _ if offset.retention != Millis::NONE => (offset.value.at, offset.retention),
+                    RetentionStart::Commit => (offset.value.at, default),
+                    RetentionStart::EmptySince(at) => (at, default),
                 };
                 let subscribed =
                     catalog.topic(partition.topic).is_some_and(|topic| group.is_subscribed(&topic.name));
-                wall.since(since) >= catalog.settings().offsets_retention
+                wall.since(since) >= retention
                     && !subscribed
                     && catalog.hidden_topic(partition.topic).is_none()
                     && !offsets.is_staged(*partition)
             };
-            let old =
-                offsets.committed().iter().filter(|(partition, placed)| is_old(partition, placed.value.at));
+            let old = offsets.committed().iter().filter(|(partition, placed)| is_old(partition, placed));
             let old: Vec<TopicPartition> = old.map(|(partition, _)| *partition).collect();
             let staged = offsets.staged().values().map(|staged| staged.len()).sum::<usize>();
             let remaining = offsets.committed().len() - old.len() + staged;

@@ -2,12 +2,12 @@
 
 use super::OffsetLookup;
 use ottla_types::record::CommittedOffset;
-use ottla_types::{LogPosition, ProducerId, TopicId, TopicPartition, debug_check, debug_check_eq};
+use ottla_types::{LogPosition, Millis, ProducerId, TopicId, TopicPartition, debug_check, debug_check_eq};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 /// The memory of an offset without its metadata, in bytes.
-const OFFSET_BYTES: usize = 224;
+const OFFSET_BYTES: usize = 240;
 /// The memory of the first node of a tree of offsets, in bytes.
 const TREE_BYTES: usize = 1024;
 
@@ -21,6 +21,8 @@ pub(super) fn offset_bytes(metadata: &str) -> usize {
 pub(super) struct PositionedOffset {
     pub(super) value: CommittedOffset,
     pub(super) position: LogPosition,
+    /// -1 if `offsets.retention.minutes` applies.
+    pub(super) retention: Millis,
 }
 
 impl PositionedOffset {
@@ -110,6 +112,21 @@ impl GroupOffsets {
         let old = offsets.insert(at, offset);
         self.offset_bytes -= old.as_ref().map_or(0, PositionedOffset::bytes);
         old.is_none()
+    }
+
+    pub(super) fn set_retention(&mut self, at: TopicPartition, retention: Millis) {
+        if let Some(offset) = self.committed.get_mut(&at) {
+            offset.retention = retention;
+        }
+    }
+
+    /// The partitions whose committed offsets have a retention time of their own.
+    pub(super) fn by_retention(&self) -> BTreeMap<Millis, Vec<TopicPartition>> {
+        let mut partitions = BTreeMap::<_, Vec<_>>::new();
+        for (at, offset) in self.committed.iter().filter(|(_, offset)| offset.retention != Millis::NONE) {
+            partitions.entry(offset.retention).or_default().push(*at);
+        }
+        partitions
     }
 
     /// Drops the committed and staged offsets of these partitions. Returns the producers that then stage none.

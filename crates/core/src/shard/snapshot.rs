@@ -228,6 +228,7 @@ fn weight(row: &LogRecord) -> usize {
             OffsetRecord::StagedRestored(row) => row.offsets.len(),
             OffsetRecord::OffsetsCommitted(_)
             | OffsetRecord::OffsetsStaged(_)
+            | OffsetRecord::OffsetsRetained(_)
             | OffsetRecord::OffsetsDeleted(_) => 0,
         },
     }

@@ -48,7 +48,7 @@ pub(crate) type Results = Vec<Result<(), OffsetError>>;
 impl World {
     pub(crate) fn commit_all(&mut self, member: &MemberRef, topics: Vec<TopicOffsets>) -> Results {
         let member = member.clone();
-        self.ask(CommitOffsets { member, topics, knows_member_epochs: true })
+        self.ask(CommitOffsets { member, topics, knows_member_epochs: true, retention: None })
             .concat()
             .into_iter()
             .map(kind)

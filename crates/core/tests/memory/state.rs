@@ -95,8 +95,12 @@ impl Node {
 
     pub(crate) fn commit(&mut self, group_id: &str, topic: &str, partitions: i32, metadata: usize) -> bool {
         let topics = offsets(topic, partitions, metadata);
-        let results =
-            self.ask(CommitOffsets { knows_member_epochs: true, member: outsider(group_id), topics });
+        let results = self.ask(CommitOffsets {
+            knows_member_epochs: true,
+            member: outsider(group_id),
+            topics,
+            retention: None,
+        });
         results[0].iter().all(Result::is_ok)
     }
 

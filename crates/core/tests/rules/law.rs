@@ -185,7 +185,8 @@ impl Play {
         let input = match event {
             Event::Commit { group, partition, offset } => {
                 let topics = vec![self.new_offset(partition, offset)];
-                input(CommitOffsets { member: nobody(group), topics, knows_member_epochs: true })
+                let retention = (offset % 3 == 0).then_some(Millis(1000));
+                input(CommitOffsets { member: nobody(group), topics, knows_member_epochs: true, retention })
             }
             Event::Stage { id, age, group, partition, verify } => {
                 let owner = self.owner(id, age);

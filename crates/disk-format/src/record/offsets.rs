@@ -2,7 +2,8 @@
 
 use super::field::fields;
 use ottla_types::record::{
-    CommittedOffset, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsStaged, StagedRestored,
+    CommittedOffset, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsRetained, OffsetsStaged,
+    StagedRestored,
 };
 
 fields! {
@@ -10,6 +11,7 @@ fields! {
     OffsetsCommitted { group_id, offsets }
     OffsetsStaged { group_id, producer_id, producer_epoch, offsets }
     OffsetsDeleted { group_id, partitions }
+    OffsetsRetained { group_id, retention, partitions }
     OffsetsRestored { group_id, offsets }
     StagedRestored { group_id, producer_id, offsets }
 }
@@ -48,6 +50,9 @@ pub(crate) mod tests {
             ),
             (".{0,8}", few(any_partition())).prop_map(|(group_id, partitions)| {
                 LogRecord::Offsets(OffsetRecord::OffsetsDeleted(OffsetsDeleted { group_id, partitions }))
+            }),
+            (".{0,8}", any_millis(), few(any_partition())).prop_map(|(group_id, retention, partitions)| {
+                OffsetsRetained { group_id, retention, partitions }.into()
             }),
             (".{0,8}", placed()).prop_map(|(group_id, offsets)| {
                 LogRecord::Offsets(OffsetRecord::OffsetsRestored(OffsetsRestored { group_id, offsets }))

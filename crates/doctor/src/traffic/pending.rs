@@ -8,9 +8,9 @@ use ottla_wire::batch::BatchHeader;
 use ottla_wire::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, ApiVersionsRequest, ConsumerGroupHeartbeatRequest,
     EndTxnRequest, FetchRequest, HeartbeatRequest, InitProducerIdRequest, OffsetCommitRequest,
-    ProduceRequest, TxnOffsetCommitRequest,
+    OffsetFetchRequest, ProduceRequest, TxnOffsetCommitRequest,
 };
-use ottla_wire::{ApiKey, Message, Reader, Text, frame};
+use ottla_wire::{ApiKey, Message, Reader, Text, Uuid, frame};
 
 /// The most partitions of one request that are kept.
 const MAX_ROWS: usize = 256;
@@ -62,6 +62,10 @@ pub(super) enum Body {
         group: String,
         member: String,
         offsets: Vec<Row>,
+    },
+    OffsetFetch {
+        group: String,
+        partitions: Vec<Partition>,
     },
     OffsetCommit {
         group: String,
@@ -148,6 +152,7 @@ impl Body {
             ApiKey::OFFSET_COMMIT => {
                 offset_commit(&OffsetCommitRequest::decode(body, version).ok()?, topics)?
             }
+            ApiKey::OFFSET_FETCH => offset_fetch(&OffsetFetchRequest::decode(body, version).ok()?, topics)?,
             _ => return None,
         })
     }
@@ -199,5 +204,21 @@ fn offset_commit(request: &OffsetCommitRequest, topics: &mut Topics) -> Option<B
         group: name(&request.group_id)?,
         member: name(&request.member_id)?,
         offsets: rows.take(MAX_ROWS).collect(),
+    })
+}
+
+/// A consumer asks for one group.
+fn offset_fetch(request: &OffsetFetchRequest, topics: &mut Topics) -> Option<Body> {
+    let group = request.groups.first();
+    let before_v8 =
+        request.topics.iter().flatten().map(|topic| (&topic.name, Uuid::ZERO, &topic.partition_indexes));
+    let from_v8 = (group.into_iter().flat_map(|group| group.topics.iter().flatten()))
+        .map(|topic| (&topic.name, topic.topic_id, &topic.partition_indexes));
+    let partitions = (before_v8.chain(from_v8))
+        .filter_map(|(name, id, indexes)| Some((topics.key(name, id)?, indexes)))
+        .flat_map(|(topic, indexes)| indexes.iter().map(move |index| Partition { topic, index }));
+    Some(Body::OffsetFetch {
+        group: name(group.map_or(&request.group_id, |group| &group.group_id))?,
+        partitions: partitions.take(MAX_ROWS).collect(),
     })
 }

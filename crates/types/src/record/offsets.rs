@@ -11,6 +11,8 @@ pub enum OffsetRecord {
     OffsetsStaged(OffsetsStaged),
     /// Offsets were deleted or expired, committed and staged (T-189, T-190).
     OffsetsDeleted(OffsetsDeleted),
+    /// Committed offsets got a retention time of their own.
+    OffsetsRetained(OffsetsRetained),
     /// Snapshot row: committed offsets of a group, with the log positions that rank them (T-185).
     OffsetsRestored(OffsetsRestored),
     /// Snapshot row: staged offsets of one producer in a group (T-185).
@@ -57,6 +59,18 @@ pub struct OffsetsStaged {
 pub struct OffsetsDeleted {
     /// The group.
     pub group_id: String,
+    /// The partitions.
+    pub partitions: Vec<TopicPartition>,
+}
+
+/// The retention time that a client has asked for. It follows the offsets, in the log and in a snapshot, and holds for
+/// each until the next commit replaces it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OffsetsRetained {
+    /// The group.
+    pub group_id: String,
+    /// How long after their commit the offsets can expire.
+    pub retention: Millis,
     /// The partitions.
     pub partitions: Vec<TopicPartition>,
 }

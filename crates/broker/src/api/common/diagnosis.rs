@@ -3,12 +3,15 @@
 use super::subject::{Reason, TransactionalId};
 use crate::context::{Context, to_topic_id};
 use crate::fetch::reading::{PartitionRead, PartitionRecords};
-use crate::host::doctor::{is_outdated_epoch, partition};
+use crate::host::doctor::{input_position, is_outdated_epoch, partition};
 use crate::session::Session;
 use ottla_core::catalog::TopicRef;
 use ottla_core::partitions::ProduceBatch;
-use ottla_doctor::{Observer, Partition, ProducerKey, Sender, TransactionalRequest};
-use ottla_types::TopicId;
+use ottla_doctor::{
+    InputPosition, Membership, Observer, Partition, ProducerKey, Sender, TransactionalRequest,
+};
+use ottla_types::{Offset, TopicId};
+use ottla_wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -63,7 +66,7 @@ pub(crate) fn offsets(
     name: &str,
     id: Uuid,
     mut rows: impl ExactSizeIterator<Item = (i32, i64, i16)>,
-    report: impl Fn(&mut Observer, &mut dyn Iterator<Item = (Partition, i64)>),
+    mut report: impl FnMut(&mut Observer, &mut dyn Iterator<Item = (Partition, i64)>),
 ) {
     let Some(topic) = topic_id(ctx, name, id) else { return };
     while rows.len() > 0 {
@@ -73,6 +76,38 @@ pub(crate) fn offsets(
         ctx.host.settings().observe(|observer| report(observer, &mut accepted));
         // The observer stops early when it has no room.
         accepted.for_each(drop);
+    }
+}
+
+/// Reports the partitions whose committed offsets a client has asked for by name.
+pub(crate) fn positions_requested(ctx: &Context, session: &Session, group: &OffsetFetchResponseGroup) {
+    let now = ctx.host.settings().now().0;
+    for topic in &group.topics {
+        let rows =
+            topic.partitions.iter().map(|row| (row.partition_index, row.committed_offset, row.error_code));
+        offsets(ctx, &topic.name, topic.topic_id, rows, |observer, offsets| {
+            observer.positions_requested(now, sender(session), &group.group_id, offsets.map(|(at, _)| at));
+        });
+    }
+}
+
+/// Reports an offset that was committed beyond the end of its partition, if there is one among the first few.
+pub(crate) async fn check_ends(
+    ctx: &Context,
+    session: &Session,
+    membership: Membership<'_>,
+    mut offsets: Vec<(Partition, i64)>,
+) {
+    offsets.truncate(ROWS_PER_REPORT);
+    let found = ctx.host.peek(move |shard, _, _| {
+        (offsets.into_iter())
+            .map(|(at, offset)| (at, offset, input_position(shard, at, Offset(offset))))
+            .find(|(_, _, position)| matches!(position, InputPosition::BeyondEnd { .. }))
+    });
+    if let Ok(Some((at, offset, position))) = found.await {
+        ctx.host
+            .settings()
+            .observe(|observer| observer.plain_position(sender(session), membership, at, offset, position));
     }
 }
 
@@ -167,11 +202,12 @@ pub(crate) fn fetched<'a>(
     let at = |records: &PartitionRecords| partition(records.at.topic, records.at.partition);
     if settings.doctor.has_inputs() {
         let host = session.peer.ip();
+        let now = settings.now().0;
         let mut rest = delivered.clone().peekable();
         while rest.peek().is_some() {
             settings.observe(|observer| {
                 for (read, records) in rest.by_ref().take(ROWS_PER_REPORT) {
-                    observer.fetched(host, at(records), read.from.0);
+                    observer.fetched(now, host, at(records), read.from.0);
                 }
             });
         }

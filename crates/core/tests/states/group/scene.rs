@@ -278,7 +278,7 @@ impl Scene {
         let new = NewOffset { partition: 0, offset: Offset(5), leader_epoch: -1, metadata: String::new() };
         let topics = vec![TopicOffsets { topic: TopicRef::Id(TOPIC), offsets: vec![new] }];
         let answer = if plain {
-            self.send(CommitOffsets { member, topics, knows_member_epochs: true })
+            self.send(CommitOffsets { member, topics, knows_member_epochs: true, retention: None })
         } else {
             self.send(StageOffsets {
                 transactional_id: "t".to_owned(),
