@@ -81,8 +81,11 @@ await check("dead letters are redriven", {}, async (page) => {
   await openAs(page, "admin", "/topics/failed/messages");
   await page.click("button:text-is('Select all')");
   await follow(page, "Republish selected", "Review", "Republish messages");
-  assert.equal(page.url(), `${url}/topics/customers/messages`);
+  assert.equal(page.url(), `${url}/topics/customers/messages?sent=2&other_topics=0`);
+  assert.match(await text(page), /2 messages sent to customers/);
   assert.deepEqual(await page.locator("summary .value").allInnerTexts(), ["second", "=SUM(A1)"]);
+  await page.goto(`${url}/topics/failed/messages`);
+  assert.equal(await page.locator("summary .tag:text-is('redriven')").count(), 2);
 });
 
 await check("a reader can neither publish nor republish", { status: 403 }, async (page) => {

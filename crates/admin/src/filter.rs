@@ -21,10 +21,7 @@ pub struct Filter {
 
 #[derive(Clone, Debug)]
 struct Condition {
-    /// As the user wrote it.
-    path_text: String,
-    /// Names of fields, and positions in arrays.
-    path: Vec<String>,
+    path: FieldPath,
     operator: Operator,
     operand: Operand,
 }
@@ -57,27 +54,75 @@ impl FromStr for Filter {
     }
 }
 
+/// The path of a field, as in a condition.
+#[derive(Clone, Debug)]
+pub struct FieldPath {
+    /// As the user wrote it.
+    pub text: String,
+    /// Names of fields, and positions in arrays.
+    steps: Vec<String>,
+}
+
+impl FieldPath {
+    /// Reads paths that are separated by commas.
+    ///
+    /// # Errors
+    /// One of them is not a path.
+    pub fn parse_list(text: &str) -> Result<Vec<FieldPath>, String> {
+        syntax::path_list(text)
+    }
+
+    /// The field of a record: a string without its quotes, or else JSON. `views` are as for [`Filter::matches`].
+    pub fn text_in(&self, views: &[&[u8]]) -> Option<String> {
+        let field = self.find(&documents(views))?.get();
+        Some(serde_json::from_str(field).unwrap_or_else(|_| field.to_owned()))
+    }
+
+    fn find<'a>(&self, documents: &[&'a RawValue]) -> Option<&'a RawValue> {
+        documents
+            .iter()
+            .find_map(|document| self.steps.iter().try_fold(*document, |parent, step| child(parent, step)))
+    }
+}
+
 impl Filter {
+    /// Reads `PATH=VALUE` without any other syntax: dots separate the path, and all after the first `=` is the value.
+    pub fn literal(text: &str) -> Option<Filter> {
+        let (path, value) = text.split_once('=').filter(|(path, _)| !path.is_empty())?;
+        let path = FieldPath { text: path.to_owned(), steps: path.split('.').map(str::to_owned).collect() };
+        let condition = |operand| vec![Condition { path: path.clone(), operator: Operator::Equal, operand }];
+        let quoted = serde_json::from_str(value).ok().map(|text| Operand { text, number: None, json: None });
+        Some(Filter {
+            alternatives: quoted.into_iter().chain([syntax::bare_operand(value)]).map(condition).collect(),
+        })
+    }
+
+    /// The fields that its conditions look at.
+    pub fn fields(&self) -> impl Iterator<Item = &FieldPath> {
+        self.alternatives.iter().flatten().map(|condition| &condition.path)
+    }
+
     /// Whether a record matches. `views` are forms of its JSON, and the first that has a field decides about it. A
     /// record without the field meets no condition on it.
     pub fn matches(&self, views: &[&[u8]]) -> bool {
         let documents = documents(views);
-        let is_met =
-            |condition: &Condition| condition.field(&documents).is_some_and(|field| condition.accepts(field));
+        let is_met = |condition: &Condition| {
+            condition.path.find(&documents).is_some_and(|field| condition.accepts(field))
+        };
         self.alternatives.iter().any(|conditions| conditions.iter().all(is_met))
     }
 
     /// The paths of its conditions, as the user wrote them.
     pub fn paths(&self) -> impl Iterator<Item = &str> {
-        self.alternatives.iter().flatten().map(|condition| condition.path_text.as_str())
+        self.fields().map(|path| path.text.as_str())
     }
 
     /// Those of [`Filter::paths`] that a record has. A path that no record has is probably mistyped.
     pub fn paths_in(&self, views: &[&[u8]]) -> Vec<&str> {
         let documents = documents(views);
         let present =
-            self.alternatives.iter().flatten().filter(|condition| condition.field(&documents).is_some());
-        present.map(|condition| condition.path_text.as_str()).collect()
+            self.alternatives.iter().flatten().filter(|condition| condition.path.find(&documents).is_some());
+        present.map(|condition| condition.path.text.as_str()).collect()
     }
 }
 
@@ -95,12 +140,6 @@ fn child<'a>(parent: &'a RawValue, step: &str) -> Option<&'a RawValue> {
 }
 
 impl Condition {
-    fn field<'a>(&self, documents: &[&'a RawValue]) -> Option<&'a RawValue> {
-        documents
-            .iter()
-            .find_map(|document| self.path.iter().try_fold(*document, |parent, step| child(parent, step)))
-    }
-
     fn accepts(&self, field: &RawValue) -> bool {
         let order = || self.operand.order_of(field.get());
         match self.operator {
@@ -237,6 +276,15 @@ mod tests {
             "id=7 and",
         ] {
             assert!(filter.parse::<Filter>().is_err(), "{filter}");
+        }
+    }
+
+    #[test]
+    fn a_literal_filter_has_no_operators() {
+        let record = br#"{"t": "R&&D", "u": "~home", "a(b)": {"c*": 2.0}, "q": "'x", "n!": "y"}"#;
+        for text in ["t=R&&D", "u=~home", "a(b).c*=2", "q='x", r#"n!="y""#] {
+            let filter = Filter::literal(text).unwrap();
+            assert!(filter.matches(&[record]) && !filter.matches(&[br#"{"t": "R", "u": "home"}"#]), "{text}");
         }
     }
 

@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
-use crate::records::{consume, produce};
+use crate::records::{consume, produce, redrive};
 use crate::serve::show_config;
 use crate::storage::{backup, bucket, cost, history, log, restore, wal};
 use crate::{demo, import, serve};
@@ -50,6 +50,7 @@ enum Command {
     Topic(topic::Topic),
     Produce(Box<produce::Produce>),
     Consume(Box<consume::Consume>),
+    Redrive(Box<redrive::Redrive>),
     #[command(visible_alias = "schemas")]
     Schema(Box<schema::SchemaCommand>),
     #[command(visible_alias = "groups")]
@@ -147,6 +148,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Topic(command) => command.run(out).await,
             Command::Produce(command) => command.run(out).await,
             Command::Consume(command) => command.run(out).await,
+            Command::Redrive(command) => command.run(out).await,
             Command::Schema(command) => command.run(out).await,
             Command::Group(command) => command.run(out).await,
             Command::Txn(command) => command.run(out).await,

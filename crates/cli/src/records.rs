@@ -1,5 +1,9 @@
 //! The commands that send and read records.
 
 pub(crate) mod consume;
+mod filter;
 pub(crate) mod format;
 pub(crate) mod produce;
+pub(crate) mod range_reader;
+pub(crate) mod redrive;
+mod selector;

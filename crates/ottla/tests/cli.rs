@@ -11,6 +11,7 @@ mod doctor;
 mod groups;
 mod operating;
 mod records;
+mod redrive;
 mod registry;
 mod systemd;
 mod usability;

@@ -8,7 +8,7 @@
 
   // The view is not replaced while the user types, selects text or reads an opened message.
   const isInUse = (view) =>
-    view.querySelector(":focus-visible, details[open]:not(:only-of-type), .pick:checked") ||
+    view.querySelector(":focus-visible, details[open]:not(:only-of-type), .pick:checked, .chart svg:hover") ||
     [...view.querySelectorAll("input:not([type=checkbox])")].some((input) => input.value !== input.defaultValue) ||
     !getSelection().isCollapsed;
 
@@ -81,6 +81,16 @@
     if (target.localName !== "time") return;
     const time = new Date(`${target.textContent.replace(" ", "T")}Z`);
     if (!Number.isNaN(time.getTime())) target.title = time.toLocaleString(undefined, { timeZoneName: "short" });
+  });
+
+  // Shows a chart's values at once, and on touch screens too, in place of the browser's tooltip.
+  addEventListener("pointerover", ({ target }) => {
+    if (!target.matches(".chart rect")) return;
+    target.dataset.values ??= target.textContent;
+    target.replaceChildren();
+    const output = target.closest(".chart").querySelector("output");
+    output.textContent = target.dataset.values;
+    output.classList.toggle("left", target.x.baseVal.value > 500);
   });
 
   let previousKey = "";

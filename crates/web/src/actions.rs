@@ -95,10 +95,14 @@ pub(crate) async fn apply(
     let change: Change = serde_json::from_str(form.text("change")?).map_err(|error| {
         HttpError::bad_request(format!("the form does not contain a valid change: {error}"))
     })?;
-    let page = change.apply(&request, &form).await?;
-    let (action, subject) = change.summary();
-    request.user.local.audit("changed in the console", format_args!("{action} {subject}"));
-    Ok(see_other(&page))
+    // A browser drops its request at a second click, which must not end a change halfway.
+    let applied = tokio::spawn(async move {
+        let page = change.apply(&request, &form).await?;
+        let (action, subject) = change.summary();
+        request.user.local.audit("changed in the console", format_args!("{action} {subject}"));
+        Ok(see_other(&page))
+    });
+    applied.await.map_err(|error| HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?
 }
 
 fn form_page(request: &PageRequest, action: Action, fields: Vec<Field>, error: Option<String>) -> Response {

@@ -41,6 +41,8 @@ pub struct App {
     pub(crate) without_unit: fn(&str, &str) -> String,
     pub(crate) history: History,
     pub(crate) search_slots: Arc<Semaphore>,
+    /// Two redrives at once would not notice each other.
+    pub(crate) republishing: tokio::sync::Mutex<()>,
 }
 
 impl App {
@@ -62,6 +64,7 @@ impl App {
             has_read_only_flag: false,
             without_unit: |_, value| value.to_owned(),
             history: History::default(),
+            republishing: tokio::sync::Mutex::default(),
             search_slots: Arc::new(Semaphore::new(SEARCH_THREADS)),
             broker,
             failure,

@@ -58,9 +58,14 @@ pub(crate) struct Line {
     points: Vec<(i64, Option<f64>)>,
 }
 
-pub(crate) fn draw(history: &History, subject: Subject<'_>, kinds: &[ChartKind]) -> Vec<Chart> {
-    let line =
-        |&(name, measure): &(&'static str, Measure)| Line { name, points: history.points(subject, measure) };
+/// Charts of the last `minutes`.
+pub(crate) fn draw(history: &History, subject: Subject<'_>, kinds: &[ChartKind], minutes: u16) -> Vec<Chart> {
+    let line = |&(name, measure): &(&'static str, Measure)| {
+        let mut points = history.points(subject, measure);
+        let first_ms = points.last().map_or(0, |(at_ms, _)| at_ms - i64::from(minutes) * 60_000);
+        points.retain(|(at_ms, _)| *at_ms >= first_ms);
+        Line { name, points }
+    };
     kinds
         .iter()
         .map(|ChartKind(title, unit, lines)| Chart::new(title, *unit, lines.iter().map(line).collect()))

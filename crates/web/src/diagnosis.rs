@@ -14,6 +14,11 @@ pub(crate) async fn read(request: &PageRequest, transactional_id: Option<&str>) 
     let mut diagnosis = request.app.broker.diagnosis(transactional_id).await?;
     let user = &request.user;
     diagnosis.findings.retain_mut(|finding| restrict(finding, user));
+    if let Some(checked) = &mut diagnosis.checked
+        && !(user.sees_cluster() && checked.groups.iter().all(|one| user.sees_group(&one.group)))
+    {
+        checked.retain_groups(|group| user.sees_group(group));
+    }
     for story in &mut diagnosis.transactions {
         story.consumed.retain(|row| user.sees_group(&row.group) && user.sees_topic(&row.topic));
         story.produced.retain(|row| user.sees_topic(&row.topic));

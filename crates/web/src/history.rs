@@ -1,5 +1,6 @@
 //! Rates, latency and lag of the last hour, in memory, for the charts.
 
+mod progress;
 mod series;
 
 use crate::shard::lag::{self, GroupLag};
@@ -85,6 +86,7 @@ pub(crate) struct History {
 
 #[derive(Default)]
 struct State {
+    progress: progress::Progress,
     tables: HashMap<TableKey, SeriesTable>,
     /// The time, the counters and the histograms of the previous sample.
     sampled: Option<Instant>,
@@ -100,6 +102,7 @@ impl History {
         let mut state = self.lock();
         let elapsed = state.sampled.replace(Instant::now()).map(|previous| previous.elapsed());
         let seconds = elapsed.unwrap_or(INTERVAL).as_secs_f64().max(0.001);
+        state.progress.sample(Instant::now(), &groups);
         let mut sample = lags(&groups);
         let previous = std::mem::take(&mut state.counters);
         for (subject, measure, count) in counters(broker.metrics(), &topics, &groups) {
@@ -141,6 +144,11 @@ impl History {
         let state = self.lock();
         let table = state.tables.get(&subject.table(measure));
         table.into_iter().flat_map(|table| table.points(self.key(subject, measure))).collect()
+    }
+
+    /// How long a group with members has stayed at this partition and offset although it has lag there.
+    pub(crate) fn standstill(&self, group: &str, topic: &str, position: (i32, i64)) -> Option<Duration> {
+        self.lock().progress.standstill(Instant::now(), group, topic, position)
     }
 
     pub(crate) fn latest(&self, subject: Subject<'_>, measure: Measure) -> Option<f64> {

@@ -17,6 +17,9 @@ pub(crate) const ASSETS: &[(&str, &str)] = &[
     ("icon.svg", include_str!("../assets/icon.svg")),
 ];
 
+/// In minutes.
+pub(crate) const CHART_RANGES: [u16; 3] = [5, 15, 60];
+
 /// A heading of the navigation with its entries: name and path.
 type NavSection = (&'static str, &'static [(&'static str, &'static str)]);
 
@@ -30,8 +33,6 @@ const BROKER_NAVIGATION: &[NavSection] = &[
             ("Groups", "/groups"),
             ("Transactions", "/transactions"),
             ("Findings", "/findings"),
-            ("History", "/history"),
-            ("Clients", "/clients"),
             ("Configuration", "/config"),
         ],
     ),
@@ -42,7 +43,9 @@ const BROKER_NAVIGATION: &[NavSection] = &[
             ("ACLs", "/acls"),
             ("Quotas", "/quotas"),
             ("Connections", "/connections"),
+            ("Client metrics", "/clients"),
             ("Nodes", "/nodes"),
+            ("History", "/history"),
             ("Log levels", "/log-levels"),
         ],
     ),
@@ -85,6 +88,9 @@ pub(crate) struct Layout {
     pub(crate) json: Option<String>,
     /// Whether the page offers to refresh itself.
     pub(crate) refresh: bool,
+    pub(crate) chart_minutes: u16,
+    /// The query of the same page, to which the minutes of another time range are appended.
+    pub(crate) chart_query: String,
     /// Why the page offers no changes.
     pub(crate) read_only: Option<&'static str>,
     /// None outside of a broker's routes.
@@ -101,6 +107,8 @@ impl Layout {
             root: "/",
             json: None,
             refresh: false,
+            chart_minutes: 0,
+            chart_query: String::new(),
             read_only: None,
             user: User::current(),
         }

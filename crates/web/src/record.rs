@@ -6,6 +6,7 @@ use crate::format::ByteText;
 use crate::json_text::{self, Token};
 use crate::shard::records::{Fate, ReadError, RecordRange};
 use axum::http::StatusCode;
+use ottla_admin::dead_letter::Origin;
 use ottla_types::registry::SchemaType;
 use ottla_wire::batch::{BatchHeader, ControlRecord, Record};
 use serde::Serialize;
@@ -45,6 +46,32 @@ pub(crate) struct RecordRow {
     pub(crate) compression: &'static str,
     /// Why the batch cannot be read.
     pub(crate) fault: Option<String>,
+    /// The fields that a search has chosen.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) columns: Vec<Option<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) dead_letter: Option<DeadLetter>,
+}
+
+/// The record that has failed, and why.
+#[derive(Serialize)]
+pub(crate) struct DeadLetter {
+    pub(crate) topic: String,
+    pub(crate) partition: Option<i32>,
+    pub(crate) offset: Option<i64>,
+    pub(crate) error: Option<String>,
+    /// Only a search looks this up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) redriven: Option<bool>,
+}
+
+impl DeadLetter {
+    fn of(record: &Record<'_>) -> Option<DeadLetter> {
+        let header =
+            |name: &str| record.headers.clone().filter(|one| one.key == name.as_bytes()).last()?.value;
+        let Origin { topic, partition, offset, error, .. } = Origin::of(header)?;
+        Some(DeadLetter { topic, partition, offset, error, redriven: None })
+    }
 }
 
 #[derive(Serialize)]
@@ -96,7 +123,12 @@ impl RecordRow {
         let has_sequence = has_producer && header.base_sequence >= 0;
         let show = |bytes: &[u8]| ByteText::new(bytes, shown);
         let header_count = record.headers.clone().count();
-        let shown_of_header = shown.div_ceil(header_count.clamp(1, MAX_HEADERS));
+        let share = shown.div_ceil(header_count.clamp(1, MAX_HEADERS));
+        // Long headers, such as a stack trace, get what the short ones don't need.
+        let lengths =
+            record.headers.clone().take(MAX_HEADERS).map(|header| header.value.map_or(0, <[u8]>::len));
+        let (short, long): (Vec<usize>, Vec<usize>) = lengths.partition(|length| *length <= share);
+        let shown_of_header = share.max(shown.saturating_sub(short.iter().sum()) / long.len().max(1));
         let headers = record.headers.clone().take(MAX_HEADERS).map(|header| HeaderRow {
             name: String::from_utf8_lossy(header.key.get(..PREVIEW_CHARS).unwrap_or(header.key)).into_owned(),
             value: header.value.map(|value| ByteText::new(value, shown_of_header)),
@@ -120,6 +152,8 @@ impl RecordRow {
             batch: header.base_offset,
             compression: header.compression().map_or("unknown", |codec| codec.name()),
             fault: None,
+            columns: Vec::new(),
+            dead_letter: DeadLetter::of(record),
         }
     }
 
@@ -181,6 +215,8 @@ impl RecordRow {
             batch: header.map_or(-1, |header| header.base_offset),
             compression: "unknown",
             fault: Some(fault),
+            columns: Vec::new(),
+            dead_letter: None,
         }
     }
 

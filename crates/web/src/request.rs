@@ -3,7 +3,7 @@
 use crate::App;
 use crate::decoder::RecordDecoder;
 use crate::error::HttpError;
-use crate::layout::Layout;
+use crate::layout::{CHART_RANGES, Layout};
 use crate::user::{Admission, Right, User};
 use axum::extract::{FromRequestParts, RawPathParams};
 use axum::http::StatusCode;
@@ -115,6 +115,12 @@ impl PageRequest {
         RecordDecoder::new(self.app.registry(), self.user.clone(), topic.to_owned())
     }
 
+    /// The time range of the page's charts.
+    pub(crate) fn chart_minutes(&self) -> u16 {
+        let [.., longest] = CHART_RANGES;
+        self.number("minutes").ok().flatten().unwrap_or(longest)
+    }
+
     /// The layout of a page with this title. `section` is the navigation entry that the page belongs to.
     pub(crate) fn layout(&self, title: impl Into<String>, section: &'static str) -> Layout {
         let query = if self.query.is_empty() { String::new() } else { format!("?{}", self.query) };
@@ -122,6 +128,8 @@ impl PageRequest {
             section,
             json: Some(format!("{JSON}{}{query}", self.path)),
             refresh: true,
+            chart_minutes: self.chart_minutes(),
+            chart_query: self.query_with("minutes", ""),
             read_only: self.read_only(),
             ..Layout::bare(title)
         }

@@ -1,39 +1,39 @@
-//! Finds the records of a topic, newest first.
+//! Finds the records of a topic, newest or oldest first.
 //!
-//! Each partition is read backwards in windows. The search always continues with the partition that may have the
-//! newest record, so it merges the partitions by timestamp and keeps the order of offsets within each. The caller
+//! Each partition is read in windows. The search always continues with the partition that may have the
+//! next record, so it merges the partitions by timestamp and keeps the order of offsets within each. The caller
 //! drives it step by step, and cancels it by dropping it.
 
 mod filter;
+mod order;
 mod read_ahead;
+mod window;
 
-pub(crate) use filter::RecordFilter;
+pub(crate) use filter::{RecordFilter, input_error};
+pub(crate) use order::Order;
 
 use crate::App;
 use crate::decoder::RecordDecoder;
 use crate::error::HttpError;
-use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of, unreadable};
+use crate::record::{RecordRow, http_error, unreadable};
 use crate::request::PageRequest;
-use crate::shard::records::{self, ReadError, RecordRange, SearchRange};
+use crate::shard::records::{self, ReadError, SearchRange};
 use ottla_types::debug_check;
-use ottla_wire::batch::{Batch, BatchError, split};
 use read_ahead::ReadAhead;
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use window::WindowScan;
 
 /// When all partitions together hold this many matches, each further window keeps only one.
 const MAX_BUFFERED_ROWS: usize = 1000;
-/// The most records of a batch that one step decodes. The next step reads the batch again.
-const MAX_CANDIDATES: usize = 16_384;
 /// A step decodes no further record after this time. A few bytes may take long to decode.
 const STEP_TIME: Duration = Duration::from_millis(200);
 
 pub(crate) struct Search {
     app: Arc<App>,
     topic: String,
-    filter: Arc<RecordFilter>,
+    pub(crate) filter: Arc<RecordFilter>,
     pub(crate) decoder: RecordDecoder,
     cursors: Vec<Cursor>,
     read_ahead: ReadAhead,
@@ -44,10 +44,13 @@ pub(crate) struct Search {
 
 /// The position of a search in a partition.
 struct Cursor {
+    order: Order,
     unread: SearchRange,
+    /// The timestamp at which the search stands.
+    reached_ms: i64,
     /// The unread records from this offset on need no further download.
     downloaded_from: i64,
-    /// Matches that were read and not returned yet, newest first.
+    /// Matches that were read and not returned yet, in order.
     rows: VecDeque<RecordRow>,
 }
 
@@ -63,7 +66,7 @@ pub(crate) async fn requested_ranges(
     request: &PageRequest,
     filter: &RecordFilter,
 ) -> Result<Vec<SearchRange>, HttpError> {
-    let topic = request.path_param("topic");
+    let topic = request.param("topic");
     let ranges = records::search_ranges(&request.app.broker, topic.to_owned(), filter.from_ms).await?;
     let mut ranges = ranges.ok_or_else(|| HttpError::no_topic(topic))?;
     if let Some(partition) = request.number::<i32>("partition")? {
@@ -72,10 +75,18 @@ pub(crate) async fn requested_ranges(
             return Err(http_error(ReadError::NoPartition, topic, partition));
         }
     }
-    for (range, end) in ranges.iter_mut().zip(request.text("before").split_terminator('.')) {
-        let not_offsets =
-            |_| HttpError::bad_request("before must list one offset per partition, separated by dots");
-        range.offsets.end = end.parse::<i64>().map_err(not_offsets)?.clamp(0, range.offsets.end);
+    for order in [Order::Newest, Order::Oldest] {
+        let name = order.continuation_parameter();
+        let not_offsets = |_| {
+            HttpError::bad_request(format!("{name} must list one offset per partition, separated by dots"))
+        };
+        for (range, offset) in ranges.iter_mut().zip(request.text(name).split_terminator('.')) {
+            order.pass(&mut range.offsets, offset.parse().map_err(not_offsets)?);
+        }
+    }
+    if let Some(first) = request.number::<i64>("offset")? {
+        let before_first = first.saturating_add(if filter.order == Order::Newest { 1 } else { -1 });
+        ranges.iter_mut().for_each(|range| filter.order.pass(&mut range.offsets, before_first));
     }
     Ok(ranges)
 }
@@ -89,10 +100,22 @@ impl Search {
         ranges: Vec<SearchRange>,
         count: usize,
     ) -> Search {
-        let downloaded_from = if request.app.broker.reader().read_cache_bytes() > 0 { i64::MAX } else { 0 };
+        let order = filter.order;
+        let downloaded_from = if order == Order::Newest && request.app.broker.reader().read_cache_bytes() > 0
+        {
+            i64::MAX
+        } else {
+            0
+        };
         let cursors: Vec<_> = ranges
             .into_iter()
-            .map(|unread| Cursor { unread, downloaded_from, rows: VecDeque::new() })
+            .map(|unread| Cursor {
+                order,
+                reached_ms: if order == Order::Newest { unread.newest_ms } else { i64::MIN },
+                unread,
+                downloaded_from,
+                rows: VecDeque::new(),
+            })
             .collect();
         let total = cursors.iter().map(Cursor::unread_offsets).sum();
         let app = Arc::clone(&request.app);
@@ -130,26 +153,30 @@ impl Search {
         let cursor = &mut self.cursors[index];
         let downloaded = offsets.start.max(cursor.downloaded_from)..offsets.end;
         debug_check!(!downloaded.is_empty(), "the search would not advance");
-        let window = records::read_last(&self.app.broker, &self.topic, partition, downloaded).await;
-        let (from, pieces) = window.map_err(|error| http_error(error, &self.topic, partition))?;
+        let window = match cursor.order {
+            Order::Newest => records::read_last(&self.app.broker, &self.topic, partition, downloaded).await,
+            Order::Oldest => records::read_first(&self.app.broker, &self.topic, partition, downloaded).await,
+        };
+        let (farthest, pieces) = window.map_err(|error| http_error(error, &self.topic, partition))?;
         let mut scan = WindowScan {
             filter: Arc::clone(&self.filter),
             decoder: self.decoder.clone(),
             deadline: Instant::now() + STEP_TIME,
             is_interrupted: false,
             offsets,
-            oldest_ms: cursor.unread.newest_ms,
+            reached_ms: cursor.reached_ms,
             rows: VecDeque::new(),
             max_rows: self.remaining_rows.min(MAX_BUFFERED_ROWS.saturating_sub(buffered)).max(1),
         };
         let scanned = tokio::task::spawn_blocking(move || {
             let _slot = slot;
-            scan.run(from, &pieces).map(|()| scan)
+            scan.run(farthest, &pieces).map(|()| scan)
         });
-        let WindowScan { decoder, offsets, oldest_ms, rows, .. } =
+        let WindowScan { decoder, offsets, reached_ms, rows, .. } =
             scanned.await.map_err(unreadable)?.map_err(unreadable)?;
         self.decoder = decoder;
-        cursor.unread = SearchRange { partition, offsets, newest_ms: oldest_ms };
+        cursor.unread.offsets = offsets;
+        cursor.reached_ms = reached_ms;
         cursor.rows = rows;
         Ok(Step::Progress)
     }
@@ -159,10 +186,12 @@ impl Search {
         self.total - self.cursors.iter().map(Cursor::unread_offsets).sum::<i64>()
     }
 
-    /// For each partition, the offset before which a later search continues; none if no record remains.
+    /// For each partition, the offset before or after which a later search continues; none if no record remains.
     pub(crate) fn continuation(&self) -> Option<Vec<i64>> {
-        let end =
-            |cursor: &Cursor| cursor.rows.front().map_or(cursor.unread.offsets.end, |row| row.offset + 1);
+        let end = |cursor: &Cursor| match cursor.order {
+            Order::Newest => cursor.rows.front().map_or(cursor.unread.offsets.end, |row| row.offset + 1),
+            Order::Oldest => cursor.rows.front().map_or(cursor.unread.offsets.start, |row| row.offset) - 1,
+        };
         self.cursors.iter().any(Cursor::has_more).then(|| self.cursors.iter().map(end).collect())
     }
 }
@@ -178,90 +207,7 @@ impl Cursor {
 
     /// At equal times a match comes before a read.
     fn priority(&self) -> (i64, bool) {
-        self.rows.front().map_or((self.unread.newest_ms, false), |row| (row.timestamp_ms, true))
-    }
-}
-
-/// Matches the batches of a window from the last to the first.
-struct WindowScan {
-    filter: Arc<RecordFilter>,
-    decoder: RecordDecoder,
-    deadline: Instant,
-    /// Whether the scan has stopped within a batch.
-    is_interrupted: bool,
-    /// The offsets that were not looked at yet.
-    offsets: Range<i64>,
-    /// The timestamp at which the scan stands.
-    oldest_ms: i64,
-    rows: VecDeque<RecordRow>,
-    max_rows: usize,
-}
-
-impl WindowScan {
-    /// `pieces` hold all batches from the offset `from` on.
-    fn run(&mut self, from: i64, pieces: &[RecordRange]) -> Result<(), BatchError> {
-        let mut decompressed = 0;
-        for piece in pieces.iter().rev() {
-            self.offsets.start = self.offsets.start.max(piece.start);
-            let batches: Vec<Batch> = piece.chunks.iter().flat_map(split).collect::<Result<_, _>>()?;
-            for batch in batches.iter().rev() {
-                let header = batch.header();
-                if header.base_offset >= self.offsets.end {
-                    continue;
-                }
-                decompressed += self.add_matches(piece, batch).unwrap_or_else(|error| {
-                    let offset = header.base_offset;
-                    self.rows.push_back(RecordRow {
-                        offset,
-                        ..RecordRow::broken(piece, Some(header), error.to_string())
-                    });
-                    MAX_DECOMPRESSED
-                });
-                if let Some(last) = self.rows.get(self.max_rows - 1) {
-                    self.offsets.end = last.offset;
-                    self.oldest_ms = last.timestamp_ms;
-                    return Ok(());
-                }
-                if self.is_interrupted {
-                    return Ok(());
-                }
-                self.offsets.end = header.base_offset;
-                self.oldest_ms = header.max_timestamp;
-                if decompressed >= MAX_DECOMPRESSED {
-                    return Ok(());
-                }
-            }
-        }
-        self.offsets.end = self.offsets.end.min(from);
-        Ok(())
-    }
-
-    /// Adds the last matches of a batch, as many as fit. Returns the size of its records.
-    fn add_matches(&mut self, piece: &RecordRange, batch: &Batch) -> Result<usize, BatchError> {
-        let header = batch.header();
-        let set = batch.records(MAX_DECOMPRESSED)?;
-        let mut candidates = VecDeque::new();
-        for record in set.iter() {
-            let record = record?;
-            if self.offsets.contains(&offset_of(header, &record)) && self.filter.is_candidate(header, &record)
-            {
-                candidates.truncate(MAX_CANDIDATES - 1);
-                candidates.push_front(record);
-            }
-        }
-        self.is_interrupted = candidates.len() == MAX_CANDIDATES;
-        for record in &candidates {
-            if self.filter.matches(record, &mut self.decoder) {
-                let row = RecordRow::new(piece, header, record, DEFAULT_SHOWN);
-                self.rows.push_back(row.decoded(record, &mut self.decoder, DEFAULT_SHOWN));
-            }
-            self.offsets.end = offset_of(header, record);
-            self.oldest_ms = header.timestamp(record.timestamp_delta);
-            if self.rows.len() >= self.max_rows || Instant::now() >= self.deadline {
-                self.is_interrupted = true;
-                break;
-            }
-        }
-        Ok(set.body().len())
+        let time = self.rows.front().map_or(self.reached_ms, |row| row.timestamp_ms);
+        (if self.order == Order::Newest { time } else { time.saturating_neg() }, !self.rows.is_empty())
     }
 }

@@ -12,6 +12,7 @@ pub(crate) mod lag;
 pub(crate) mod lag_age;
 mod lag_largest;
 pub(crate) mod records;
+pub(crate) mod redriven;
 pub(crate) mod summary;
 pub(crate) mod topics;
 pub(crate) mod transactions;

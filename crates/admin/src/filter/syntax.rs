@@ -8,7 +8,7 @@
 //! ```
 
 use super::number::ExactNumber;
-use super::{Condition, Operand, Operator};
+use super::{Condition, FieldPath, Operand, Operator};
 use serde_json::Value;
 
 const MAX_FILTER_BYTES: usize = 16 << 10;
@@ -104,17 +104,24 @@ fn condition(text: &str) -> Result<Condition, String> {
             "{text:?} has no known operator; {FORM}. Quote a value that begins with =, ~, < or >"
         ));
     }
-    let path = path(path_text).ok_or_else(|| {
-        format!(
-            "{path_text:?} is not a path; write it as customer.address.zip, items[0].sku or [\"any name\"]"
-        )
-    })?;
+    let path = field_path(path_text)?;
     let operand = operand(rest.trim())?;
     let is_order = !matches!(operator, Operator::Equal | Operator::NotEqual);
     if is_order && (operand.json.is_some() || operand.text.is_empty()) {
         return Err(format!("{text:?} needs a number or a string to compare with"));
     }
-    Ok(Condition { path_text: path_text.to_owned(), path, operator, operand })
+    Ok(Condition { path, operator, operand })
+}
+
+pub(super) fn path_list(text: &str) -> Result<Vec<FieldPath>, String> {
+    split(text, ",", ",").into_iter().map(str::trim).filter(|one| !one.is_empty()).map(field_path).collect()
+}
+
+fn field_path(text: &str) -> Result<FieldPath, String> {
+    let steps = path(text).ok_or_else(|| {
+        format!("{text:?} is not a path; write it as customer.address.zip, items[0].sku or [\"any name\"]")
+    })?;
+    Ok(FieldPath { text: text.to_owned(), steps })
 }
 
 fn path(text: &str) -> Option<Vec<String>> {
@@ -164,7 +171,11 @@ fn operand(text: &str) -> Result<Operand, String> {
             || format!("the value {text} does not end at its closing quote; join conditions with `and`");
         return Ok(Operand { text: unquoted(text).ok_or_else(unclosed)?, number: None, json: None });
     }
+    Ok(bare_operand(text))
+}
+
+pub(super) fn bare_operand(text: &str) -> Operand {
     let number = ExactNumber::parse(text);
     let json = serde_json::from_str::<Value>(text).ok().filter(|_| number.is_none());
-    Ok(Operand { text: text.to_owned(), number, json })
+    Operand { text: text.to_owned(), number, json }
 }

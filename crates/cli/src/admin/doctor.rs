@@ -1,14 +1,15 @@
 //! `ottla doctor`: the mistakes that the broker has noticed in applications.
 
+use crate::arguments::position::{now_ms, parse_time, time_text};
 use crate::connection::console::{self, Console};
 use crate::connection::{ClusterAccess, Connect};
 use crate::failure::Failure;
 use crate::output::out::{Out, counted};
 use clap::Args;
 use ottla_client::Node;
-use ottla_doctor::Finding;
+use ottla_doctor::{Coverage, Finding, RETENTION_MS};
 use ottla_wire::messages::MetadataRequest;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Show mistakes that prevent applications from processing each record exactly once.
 ///
@@ -26,17 +27,37 @@ pub(crate) struct Doctor {
     /// Also exit with status 1 if there are notes.
     #[arg(long)]
     strict: bool,
+    /// Only show findings that occurred at or after this time, such as -10m or 2026-01-31T12:00Z.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
+    since: Option<i64>,
+    /// Hide the findings of other consumer groups. Findings that name no group remain.
+    #[arg(long)]
+    group: Option<String>,
 }
 
 impl Doctor {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         let read = async { read_page(&self.connect.access()?, self.http.as_deref()).await };
-        let page = read.await.map_err(Failure::into_unreadable)?;
-        let findings = parse(&page)?;
+        let mut page = read.await.map_err(Failure::into_unreadable)?;
+        let mut findings = parse(&page)?;
+        let mut checked = serde_json::from_value::<Coverage>(page["checked"].clone()).ok();
+        findings.retain(|finding| Some(finding.last_seen_ms) >= self.since);
+        if let Some(group) = &self.group {
+            findings.retain(|finding| finding.group.as_ref().is_none_or(|own| own == group));
+            checked.iter_mut().for_each(|checked| checked.retain_groups(|one| one == group));
+        }
         if self.connect.is_json() {
+            page["findings"] = json!(findings);
+            page["checked"] = json!(checked);
             out.json(&page)?;
         } else if findings.is_empty() {
-            out.line("No findings in the last hour.")?;
+            if let Some(checked) = checked {
+                out.line(checked.describe(time_text))?;
+            }
+            match self.since.filter(|since| now_ms() - since < RETENTION_MS) {
+                Some(since) => out.line(format!("No findings since {}.", time_text(since)))?,
+                None => out.line("No findings in the last hour.")?,
+            }
         } else {
             print(&findings, out)?;
         }
@@ -51,6 +72,10 @@ impl Doctor {
 
 /// The JSON of the findings. `http` is the address of the console, if the user has given it.
 pub(crate) async fn read_page(cluster: &ClusterAccess, http: Option<&str>) -> Result<Value, Failure> {
+    find_console(cluster, http).await?.get("/findings", &[]).await
+}
+
+pub(super) async fn find_console(cluster: &ClusterAccess, http: Option<&str>) -> Result<Console, Failure> {
     let give_address = "Specify the address of the broker's console with --http HOST:PORT.";
     let address = http.map(str::to_owned).or_else(|| console::default_address(&cluster.addresses));
     let address = address
@@ -65,7 +90,7 @@ pub(crate) async fn read_page(cluster: &ClusterAccess, http: Option<&str>) -> Re
                 .remedy(give_address));
         }
     }
-    console.get("/findings", &[]).await
+    Ok(console)
 }
 
 pub(crate) fn parse(page: &Value) -> Result<Vec<Finding>, Failure> {

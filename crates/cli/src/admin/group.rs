@@ -157,7 +157,8 @@ fn is_share(group: &ListedGroup) -> bool {
 
 async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
     let group = find(client, name).await?;
-    let (description, lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
+    let (description, mut lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
+    lag::add_seconds(client, &mut lags).await;
     if json {
         let mut object = description.json(name);
         object["lag"] = lag::total(&lags).into();
@@ -169,6 +170,12 @@ async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Res
     if !lags.is_empty() {
         out.line("")?;
         lag::print(&lags, is_share(&group), false, out)?;
+    }
+    for row in lags.iter().filter(|row| row.end.is_some() && row.offset > row.end) {
+        out.line(format!(
+            "The offset of {}[{}] is beyond its end, so a restart skips or repeats records.",
+            row.topic, row.partition
+        ))?;
     }
     if lag::total_held_back(&lags) > Some(0) {
         out.line("")?;

@@ -1,6 +1,7 @@
 //! `ottla topic`: lists, creates, changes and deletes topics.
 
 mod offsets;
+mod repair_end;
 mod undelete;
 
 use super::configs::{self, Resource, Setting};
@@ -46,6 +47,7 @@ enum Command {
     Offsets(offsets::Offsets),
     #[command(visible_alias = "trim")]
     DeleteRecords(offsets::DeleteRecords),
+    RepairEnd(repair_end::RepairEnd),
 }
 
 /// Create topics.
@@ -132,6 +134,7 @@ impl Topic {
             Command::Describe(describe) => describe.run(&client, json, out).await,
             Command::Delete(delete) => delete.run(&client, json, out).await,
             Command::Undelete(undelete) => undelete.run(&client, json, out).await,
+            Command::RepairEnd(repair) => repair.run(&client, json, out).await,
             Command::Alter(alter) => alter.run(&client, json, out).await,
             Command::DeleteRecords(delete) => delete.run(&client, json, out).await,
             Command::Offsets(offsets) => offsets.run(&client, json, out).await,

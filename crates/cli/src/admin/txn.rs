@@ -1,6 +1,7 @@
 //! `ottla txn`: shows transactions and producers, and ends hanging transactions.
 
 mod open;
+mod story;
 
 pub(super) use open::ongoing;
 
@@ -11,6 +12,7 @@ use crate::failure::{Failure, refused};
 use crate::output::out::{Out, numbers};
 use clap::{Args, Subcommand};
 use ottla_client::{Client, Coordinator, Producer, ProducerOptions};
+use ottla_doctor::TransactionStory;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::describe_producers_request::TopicRequest;
 use ottla_wire::messages::describe_producers_response::ProducerState;
@@ -47,10 +49,13 @@ pub(crate) struct Txn {
 enum Command {
     #[command(visible_alias = "ls")]
     List(List),
-    /// Show a transactional id's state, its producer, and the partitions in its transaction.
+    /// Show a transactional id's state, its producer, the partitions in its transaction, and its recent transactions.
     Describe {
         /// The transactional id.
         id: String,
+        /// Address or URL of any node's console [default: port 9080 if the bootstrap server uses port 9092]
+        #[arg(long, value_name = "HOST:PORT")]
+        http: Option<String>,
     },
     /// Show the idempotent and transactional producers on each partition of a topic.
     ///
@@ -100,7 +105,11 @@ impl Txn {
         let json = self.connect.is_json();
         match self.command {
             Command::List(list) => list.run(&client, json, out).await,
-            Command::Describe { id } => show(&describe(&client, &id).await?, json, out),
+            Command::Describe { id, http } => {
+                let described = describe(&client, &id).await?;
+                let recent = story::read(&self.connect, http.as_deref(), &id).await?;
+                show(&described, recent.as_deref(), json, out)
+            }
             Command::Producers { topic } => producers(&client, &topic, json, out).await,
             Command::FindHanging(find) => find.run(&client, json, out).await,
             Command::Abort(abort) => abort.run(&client, json, out).await,
@@ -174,7 +183,12 @@ async fn describe(client: &Client, id: &str) -> Result<DescribedTransaction, Fai
     }
 }
 
-fn show(txn: &DescribedTransaction, json: bool, out: &mut Out) -> Result<(), Failure> {
+fn show(
+    txn: &DescribedTransaction,
+    recent: Option<&[TransactionStory]>,
+    json: bool,
+    out: &mut Out,
+) -> Result<(), Failure> {
     let started = Some(txn.transaction_start_time_ms).filter(|start| *start >= 0);
     if json {
         let topics: serde_json::Map<String, Value> =
@@ -187,6 +201,7 @@ fn show(txn: &DescribedTransaction, json: bool, out: &mut Out) -> Result<(), Fai
             "timeout_ms": txn.transaction_timeout_ms,
             "start_time_ms": started,
             "partitions": topics,
+            "recent_transactions": recent,
         }))?);
     }
     out.line(format!("transactional id {}, state {}", txn.transactional_id, txn.transaction_state))?;
@@ -198,7 +213,7 @@ fn show(txn: &DescribedTransaction, json: bool, out: &mut Out) -> Result<(), Fai
     for topic in &txn.topics {
         out.line(format!("writes to {}[{}]", topic.topic, numbers(&topic.partitions.to_vec())))?;
     }
-    Ok(())
+    story::print(recent.unwrap_or_default(), out)
 }
 
 async fn producers(client: &Client, topic: &str, json: bool, out: &mut Out) -> Result<(), Failure> {

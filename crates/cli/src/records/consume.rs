@@ -1,12 +1,12 @@
 //! `ottla consume`: prints records.
 
 mod console_flags;
-mod filter;
 mod held_back;
 mod range;
-mod selector;
 
+use super::filter::RecordFilter;
 use super::format::{self, Pattern, Rendering};
+use super::selector::Selector;
 use crate::arguments::lookup::{PartitionFlag, TopicSelection};
 use crate::arguments::position::Position;
 use crate::connection::{ClusterAccess, Connect};
@@ -19,11 +19,9 @@ use crate::registry::locator::{Need, RegistryFlags};
 use crate::signals::stop_signal;
 use clap::{Args, ValueEnum};
 use console_flags::{ConsoleFlags, ConsoleFormat};
-use filter::RecordFilter;
 use held_back::Partitions;
 use ottla_client::{Client, ConsumedRecord, GroupConsumer, GroupOffset, GroupOptions, Isolation, Topic};
 use range::RangeReader;
-use selector::Selector;
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};

@@ -22,8 +22,13 @@ fn page(world: &TestBroker, path: &str) -> String {
 #[test]
 fn the_mistake_of_the_demo_is_a_warning_everywhere_until_it_expires() {
     let (world, http) = broker_with_console();
+    assert!(world.out(&format!("doctor {http}"), "").starts_with("No committed transactions were checked"));
     world.out("demo --keep", "");
-    assert_eq!(world.out(&format!("doctor {http} --strict"), ""), "No findings in the last hour.\n");
+    let clean = world.out(&format!("doctor {http} --strict"), "");
+    assert!(
+        clean.contains(" of 1 group from ") && clean.ends_with("No findings in the last hour.\n"),
+        "{clean}"
+    );
     world.0.assert_no_findings();
 
     let demo = world.out(&format!("demo --mistake --keep {http}"), "");
@@ -38,6 +43,12 @@ fn the_mistake_of_the_demo_is_a_warning_everywhere_until_it_expires() {
     assert_eq!(finding["offsets"], serde_json::json!({ "first": 2, "last": 2 }));
 
     let name = finding["group"].as_str().unwrap();
+    for (flags, status) in
+        [(&*format!("--group {name} --since -5m"), 1), ("--group other", 0), ("--since 2099-01-01", 0)]
+    {
+        assert_eq!(world.run(&format!("doctor {http} {flags}"), "").status, status, "{flags}");
+    }
+    assert!(world.out(&format!("txn describe {name} {http}"), "").contains("aborted"));
     for path in [
         "/".to_owned(),
         "/findings".to_owned(),

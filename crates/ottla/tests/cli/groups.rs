@@ -137,7 +137,7 @@ fn saved_offsets_are_restored_exactly_even_where_there_was_none() {
     assert_eq!(broker.out("group offsets g -o json", ""), saved);
     assert!(saved.contains("kept"));
 
-    assert_eq!(restore("t,0,1\nt,1,2\n").err, "");
+    assert!(restore("t,0,1\nt,1,2\n").err.contains("clears the metadata of t[0]"));
     assert!(restore("t,0,3\n").err.contains("does not include t[1]"));
     assert_eq!(broker.column("group offsets g", "committed"), "3 2");
 }
@@ -151,4 +151,19 @@ fn a_time_is_not_taken_for_an_offset() {
         assert!(ended.status == 2 && ended.err.contains("1769860800000"), "{ended:?}");
     }
     assert_eq!(broker.column("group offsets g", "committed"), "1");
+}
+
+#[test]
+fn a_file_without_metadata_keeps_it_or_says_that_it_is_cleared() {
+    let broker = TestBroker::with_digits("t", 2);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let restore = |text: &str| {
+        std::fs::write(&file, text).unwrap();
+        broker.run(&format!("group reset g --create --from-file {}", file.path().display()), "")
+    };
+    restore("topic,partition,offset,metadata\nt,0,4,first\nt,1,4,second\n");
+    assert!(restore("t,0,4\nt,1,10\n").err.contains("clears the metadata of t[1]"));
+    assert_eq!(broker.column("group offsets g", "metadata"), "first ");
+    let rows = &broker.json("group describe g")["offsets"];
+    assert!(rows[0]["lag_seconds"].as_i64() > Some(1_000_000) && rows[1]["lag_seconds"] == 0, "{rows}");
 }

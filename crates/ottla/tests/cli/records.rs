@@ -135,3 +135,14 @@ fn files_are_sent_by_line_or_whole() {
     broker.out(&format!("produce t -i whole --key-file {b} -f {a}"), "");
     assert_eq!(broker.out("consume t -e -f %k=%s;", ""), "=1;=2;=3;3=1\n2;");
 }
+
+#[test]
+fn a_condition_that_is_no_valid_filter_matches_literally_with_a_remark() {
+    let broker = TestBroker::new();
+    broker.out("produce t", "{\"t\":\"R&&D\"}\n{\"t\":\"~home\"}\n{\"t\":\"a||b\"}\n{\"t\":\"=1\"}\n");
+    for value in ["R&&D", "~home", "a||b"] {
+        let result = broker.run(&format!("consume t -e --where t={value}"), "");
+        assert_eq!((result.status, result.out), (0, format!("{{\"t\":\"{value}\"}}\n")));
+        assert_eq!(result.err.matches("literal text").count(), 1, "{}", result.err);
+    }
+}

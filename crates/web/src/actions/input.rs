@@ -20,3 +20,19 @@ pub(super) fn pairs(form: &Form, name: &str) -> Result<Vec<(String, String)>, Ht
 pub(super) fn lines(pairs: &[(String, String)]) -> String {
     pairs.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("\n")
 }
+
+/// A value that a checkbox replaces. `initial` is what the form has offered, which the user need not clear.
+pub(super) fn unless_ticked(
+    form: &Form,
+    checkbox: &str,
+    value: String,
+    initial: &str,
+) -> Result<Option<String>, HttpError> {
+    if form.text(checkbox).is_err() {
+        Ok(Some(value))
+    } else if value.is_empty() || value == initial {
+        Ok(None)
+    } else {
+        Err(HttpError::bad_request("the value would be ignored; clear it, or untick the box below it"))
+    }
+}

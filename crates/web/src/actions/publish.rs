@@ -1,7 +1,7 @@
 //! Publishes one message, as text or encoded with a schema.
 
 use super::field::{ChangeTable, Control, Field};
-use super::input::{lines, optional, pairs};
+use super::input::{lines, optional, pairs, unless_ticked};
 use crate::decoder::RecordPart;
 use crate::error::HttpError;
 use crate::format::{from_hex, hex};
@@ -82,7 +82,7 @@ pub(super) async fn propose(
 ) -> Result<(NewMessage, ChangeTable), HttpError> {
     let key = Some(form.text("key")?.to_owned()).filter(|key| !key.is_empty());
     // Browsers send every line end of a text area as CR LF.
-    let value = Some(form.text("value")?.replace("\r\n", "\n")).filter(|_| form.text("tombstone").is_err());
+    let value = unless_ticked(form, "tombstone", form.text("value")?.replace("\r\n", "\n"), "")?;
     let (key, shown_key) = content(request, form, RecordPart::Key, key).await?;
     let (value, shown_value) = content(request, form, RecordPart::Value, value).await?;
     let key_bytes = key.as_ref().map(Content::to_bytes).transpose()?;

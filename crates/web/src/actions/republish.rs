@@ -2,11 +2,13 @@
 
 mod copy;
 mod dead_letter;
+mod places;
+mod repeats;
 
 use super::field::{ChangeTable, Control, Field};
 use super::publish::produce;
 use crate::error::HttpError;
-use crate::format::{ByteText, plural, url_encode};
+use crate::format::{ByteText, plural, sentence, url_encode};
 use crate::guard::Form;
 use crate::record::preview;
 use crate::request::PageRequest;
@@ -14,16 +16,16 @@ use crate::shard::topics::{self, TopicDetail};
 use crate::user::Right;
 use axum::http::StatusCode;
 use copy::RecordCopy;
-use dead_letter::Origin;
 use jiff::Timestamp;
+use ottla_admin::redriven::group_of;
 use ottla_types::acl::Operation;
 use ottla_wire::batch::BatchBuilder;
 use ottla_wire::codec::Compression;
+use places::{MAX_RECORDS, Places};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-/// As many as one page of a search shows.
-const MAX_RECORDS: usize = 500;
+const SHOWN_RECORDS: usize = 20;
 const MAX_TOTAL_BYTES: usize = 32 << 20;
 /// A batch takes further records up to this size, which is far below the usual `max.message.bytes`.
 const BATCH_BYTES: usize = 64 << 10;
@@ -33,10 +35,11 @@ const BATCH_BYTES: usize = 64 << 10;
 pub(super) struct Selection {
     pub(super) topic: String,
     id: String,
-    /// The partition and the offset of each.
-    records: BTreeSet<(i32, i64)>,
+    records: Places,
     /// None sends dead letters back to their origins.
     to: Option<String>,
+    #[serde(default)]
+    skips_repeats: bool,
 }
 
 /// A record with its destination.
@@ -49,31 +52,54 @@ struct Delivery {
 
 pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpError> {
     let topic = request.text("topic");
-    let records = selected_records(request)?;
+    let records = places::selected(request).await?;
     let first =
         copy::read(&request.app, &topic, &records.iter().copied().take(1).collect(), MAX_TOTAL_BYTES).await?;
-    let is_dead_letter = first.values().any(|record| Origin::of(record).is_some());
+    let is_dead_letter = first.values().any(|record| record.origin().is_some());
     let hint = format!(
         "{} selected. Leave empty to send dead letters back to the topics they came from.",
         plural(records.len(), "message")
     );
     let value = if is_dead_letter { String::new() } else { topic };
-    Ok(vec![Field { value, ..Field::new("to", "Target topic", Control::Line, &hint) }])
+    let again =
+        Field::new("again", "Include dead letters that were already sent back", Control::Checkbox, "");
+    let target = Field { value, ..Field::new("to", "Target topic", Control::Line, &hint) };
+    Ok([target].into_iter().chain(is_dead_letter.then_some(again)).collect())
 }
 
+/// Also returns what the confirmation says above the table.
 pub(super) async fn propose(
     request: &PageRequest,
     form: &Form,
-) -> Result<(Selection, ChangeTable), HttpError> {
+) -> Result<(Selection, ChangeTable, String), HttpError> {
     let topic = request.text("topic");
-    let to = Some(form.text("to")?.trim().to_owned()).filter(|name| !name.is_empty());
-    let selection =
-        Selection { id: find(request, &topic).await?.id, topic, records: selected_records(request)?, to };
+    let mut selection = Selection {
+        id: find(request, &topic).await?.id,
+        records: places::selected(request).await?,
+        to: Some(form.text("to")?.trim().to_owned()).filter(|name| !name.is_empty()),
+        skips_repeats: form.text("again").is_err(),
+        topic,
+    };
+    let mut remarks = Vec::new();
+    if selection.to.is_none() && selection.skips_repeats {
+        match repeats::remove(request, &selection.topic, &mut selection.records).await? {
+            Some(repeats) if selection.records.is_empty() => return Err(repeats::refusal(&repeats)),
+            repeats => remarks.extend(repeats.map(|repeats| format!("{repeats}, which will be skipped"))),
+        }
+    }
+    remarks.push(format!("{} will be sent", plural(selection.records.len(), "message")));
+    if selection.records.len() > SHOWN_RECORDS {
+        remarks.push(format!("the first {SHOWN_RECORDS} are shown"));
+    }
+    if selection.to.is_none() && !repeats::may_remember(request, &selection.topic) {
+        let group = group_of(&selection.topic);
+        remarks.push(format!("without READ permission on the group {group}, a repeat cannot be noticed"));
+    }
     let show = |bytes: &Option<Vec<u8>>| {
         bytes.as_deref().map_or_else(|| "(null)".to_owned(), |bytes| preview(&ByteText::new(bytes, 80)))
     };
-    let rows =
-        selection.plan(request).await?.into_iter().map(|Delivery { source, topic, partition, record }| {
+    let rows = selection.plan(request).await?.into_iter().take(SHOWN_RECORDS).map(
+        |Delivery { source, topic, partition, record }| {
             let (from, offset) = source;
             [
                 format!("{from} @ {offset}"),
@@ -82,27 +108,13 @@ pub(super) async fn propose(
                 show(&record.key),
                 show(&record.value),
             ]
-        });
+        },
+    );
     Ok((
         selection,
         ChangeTable::new(["Partition @ offset", "To topic", "To partition", "Key", "Value"], rows),
+        remarks.iter().map(|remark| sentence(remark)).collect::<Vec<_>>().join(" "),
     ))
-}
-
-fn selected_records(request: &PageRequest) -> Result<BTreeSet<(i32, i64)>, HttpError> {
-    let parse = |text: &str| {
-        let place = text
-            .split_once('-')
-            .and_then(|(partition, offset)| partition.parse().ok().zip(offset.parse().ok()));
-        place.ok_or_else(|| {
-            HttpError::bad_request(format!("the record {text:?} is not in the form PARTITION-OFFSET"))
-        })
-    };
-    let records: BTreeSet<_> = request.query_params("record").map(parse).collect::<Result<_, _>>()?;
-    if records.is_empty() {
-        return Err(HttpError::bad_request("no message is selected: go back and select at least one"));
-    }
-    Ok(records)
 }
 
 async fn find(request: &PageRequest, topic: &str) -> Result<TopicDetail, HttpError> {
@@ -112,36 +124,34 @@ async fn find(request: &PageRequest, topic: &str) -> Result<TopicDetail, HttpErr
 impl Selection {
     /// Sends the records in the order of their offsets. Returns the address of the page that shows them.
     pub(super) async fn republish(&self, request: &PageRequest) -> Result<String, HttpError> {
+        let _turn = request.app.republishing.lock().await;
         let mut deliveries = self.plan(request).await?;
-        deliveries.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
-        let timestamp = Timestamp::now().as_millisecond();
-        let mut rest = &deliveries[..];
-        while let Some(first) = rest.first() {
-            let mut bytes = 0;
-            let fits = |one: &&Delivery| {
-                bytes += one.record.bytes();
-                one.topic == first.topic && one.partition == first.partition && bytes <= BATCH_BYTES
-            };
-            let count = rest.iter().take_while(fits).count().max(1);
-            let mut batch = BatchBuilder::new(Compression::None);
-            rest[..count].iter().for_each(|one| one.record.add_to(&mut batch, timestamp));
-            let sent = produce(&request.user.local, &first.topic, first.partition, batch).await;
-            sent.map_err(|error| interrupted(error, &deliveries[..deliveries.len() - rest.len()]))?;
-            rest = &rest[count..];
+        // The same confirmation may be submitted twice.
+        if self.to.is_none()
+            && self.skips_repeats
+            && let Some(repeats) = repeats::remove(request, &self.topic, &mut self.records.clone()).await?
+        {
+            return Err(repeats::refusal(&repeats));
         }
-        Ok(format!(
-            "/topics/{}/messages",
-            url_encode(deliveries.first().map_or(&self.topic, |first| &first.topic))
-        ))
+        deliveries.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+        let mut unsent = &deliveries[..];
+        let mut result = deliver(request, &mut unsent).await;
+        let sent = &deliveries[..deliveries.len() - unsent.len()];
+        if self.to.is_none() && repeats::may_remember(request, &self.topic) {
+            let places = sent.iter().map(|one| one.source).collect();
+            result = result.and(repeats::remember(request, &self.topic, places).await);
+        }
+        result.map_err(|error| interrupted(error, sent))?;
+        let target = url_encode(sent.first().map_or(&self.topic, |first| &first.topic));
+        let others = sent.chunk_by(|a, b| a.topic == b.topic).skip(1).count();
+        Ok(format!("/topics/{target}/messages?sent={}&other_topics={others}", sent.len()))
     }
 
     /// Checks all rights and finds all records, so that nothing is sent unless everything can be.
     async fn plan(&self, request: &PageRequest) -> Result<Vec<Delivery>, HttpError> {
         request.require(Right::Topic(&[Operation::Read]), &self.topic)?;
         if self.records.len() > MAX_RECORDS {
-            return Err(HttpError::bad_request(format!(
-                "at most {MAX_RECORDS} messages can be republished at once"
-            )));
+            return Err(places::too_many());
         }
         if find(request, &self.topic).await?.id != self.id {
             let why = format!(
@@ -163,11 +173,13 @@ impl Selection {
                 ))
             };
             let record = found.remove(source).ok_or_else(missing)?;
-            let (topic, own_partition, record) = match (&self.to, Origin::of(&record)) {
+            let (topic, own_partition, record) = match (&self.to, record.origin()) {
                 (Some(to), _) => (to.clone(), (*to == self.topic).then_some(partition), record),
-                (None, Some(origin)) => {
-                    (origin.topic.clone(), origin.partition, origin.recover(request, record, &place).await?)
-                }
+                (None, Some(origin)) => (
+                    origin.topic.clone(),
+                    origin.partition,
+                    dead_letter::recover(request, &origin, record, &place).await?,
+                ),
                 (None, None) => {
                     return Err(HttpError::bad_request(format!(
                         "{place} is not a dead letter; enter a target topic"
@@ -192,6 +204,24 @@ impl Selection {
         }
         Ok(deliveries)
     }
+}
+
+/// Removes each batch from `unsent` once it is acknowledged.
+async fn deliver(request: &PageRequest, unsent: &mut &[Delivery]) -> Result<(), HttpError> {
+    let timestamp = Timestamp::now().as_millisecond();
+    while let Some(first) = unsent.first() {
+        let mut bytes = 0;
+        let fits = |one: &&Delivery| {
+            bytes += one.record.bytes();
+            one.topic == first.topic && one.partition == first.partition && bytes <= BATCH_BYTES
+        };
+        let count = unsent.iter().take_while(fits).count().max(1);
+        let mut batch = BatchBuilder::new(Compression::None);
+        unsent[..count].iter().for_each(|one| one.record.add_to(&mut batch, timestamp));
+        produce(&request.user.local, &first.topic, first.partition, batch).await?;
+        *unsent = &unsent[count..];
+    }
+    Ok(())
 }
 
 /// Names what was sent before a failure, so that the user does not send it twice.

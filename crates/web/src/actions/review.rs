@@ -3,7 +3,7 @@
 use super::change::{Change, NewOffset, offset_at_time};
 use super::field::ChangeTable;
 use super::forms::{Action, find_idle_group, find_key, find_topic};
-use super::input::{lines, optional, pairs};
+use super::input::{lines, optional, pairs, unless_ticked};
 use super::{publish, republish};
 use crate::error::HttpError;
 use crate::format::{number, parse_moment, size};
@@ -17,15 +17,16 @@ pub(super) struct Proposal {
     pub(super) change: Change,
     pub(super) columns: Vec<&'static str>,
     pub(super) rows: Vec<Vec<String>>,
+    pub(super) remark: Option<String>,
 }
 
 impl Proposal {
     fn described(change: Change, ChangeTable { columns, rows }: ChangeTable) -> Proposal {
-        Proposal { change, columns, rows }
+        Proposal { change, columns, rows, remark: None }
     }
 
     fn new<const N: usize>(change: Change, columns: [&'static str; N], rows: Vec<[String; N]>) -> Proposal {
-        Proposal { change, columns: columns.into(), rows: rows.into_iter().map(Vec::from).collect() }
+        Proposal::described(change, ChangeTable::new(columns, rows))
     }
 }
 
@@ -78,8 +79,8 @@ pub(super) async fn propose(
             Proposal::described(Change::Publish(message), table)
         }
         Action::Republish => {
-            let (selection, table) = republish::propose(request, form).await?;
-            Proposal::described(Change::Republish(selection), table)
+            let (selection, table, remark) = republish::propose(request, form).await?;
+            Proposal { remark: Some(remark), ..Proposal::described(Change::Republish(selection), table) }
         }
         Action::DeleteRecords => delete_records(request, form).await?,
         Action::ResetOffsets => reset_offsets(request, form).await?,
@@ -109,7 +110,7 @@ fn create_topic(request: &PageRequest, form: &Form) -> Result<Proposal, HttpErro
 async fn configure_topic(request: &PageRequest, form: &Form) -> Result<Proposal, HttpError> {
     let key = find_key(request).await?;
     let value = (request.app.without_unit)(&key.name, form.text("value")?.trim());
-    let value = Some(value).filter(|_| form.text("inherit").is_err());
+    let value = unless_ticked(form, "inherit", value, key.value.as_deref().unwrap_or_default())?;
     let row = [key.name.clone(), key.value.unwrap_or_default(), value.clone().unwrap_or_else(broker_default)];
     let change = Change::ConfigureTopic { topic: request.text("topic"), key: key.name, value };
     Ok(Proposal::new(change, ["Key", "Current value", "New value"], vec![row]))
@@ -183,7 +184,11 @@ async fn reset_offsets(request: &PageRequest, form: &Form) -> Result<Proposal, H
 }
 
 async fn target(request: &PageRequest, form: &Form, position: &Position) -> Result<i64, HttpError> {
+    let value = form.text("value").unwrap_or_default().trim();
     match form.text("to")? {
+        mode @ ("earliest" | "latest") if !value.is_empty() => Err(HttpError::bad_request(format!(
+            "a reset to the {mode} offset would ignore {value:?}; clear it, or choose what it means in the first field"
+        ))),
         "earliest" => Ok(position.start),
         "latest" => Ok(position.end),
         "offset" => form.number("value"),

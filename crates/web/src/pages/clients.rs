@@ -57,7 +57,7 @@ pub(crate) async fn clients(request: PageRequest) -> Result<ClientsPage, HttpErr
     let (clients, left_out) = super::truncate(reports.iter().map(|report| ClientRow::of(report)).collect());
     let has_subscriptions = telemetry.has_subscriptions();
     Ok(ClientsPage {
-        layout: request.layout("Clients", "Clients"),
+        layout: request.layout("Client metrics", "Client metrics"),
         filter,
         has_subscriptions,
         clients,
@@ -106,6 +106,6 @@ pub(crate) async fn client(request: PageRequest) -> Result<ClientPage, HttpError
             }
         });
     let (metrics, left_out) = super::truncate(rows.collect());
-    let layout = request.layout(format!("Client {}", report.client.client_id), "Clients");
+    let layout = request.layout(format!("Client {}", report.client.client_id), "Client metrics");
     Ok(ClientPage { layout, client: ClientRow::of(report), metrics, left_out })
 }

@@ -11,6 +11,9 @@ use crate::shard::groups::{self, Epochs, GroupDetail, GroupRow, MemberRow, Offse
 use askama::Template;
 use serde::Serialize;
 
+/// Twice the default commit interval of Kafka Streams, which is the longest among the common clients.
+const STUCK_SECONDS: i64 = 60;
+
 /// The list of groups.
 #[derive(Template, Serialize)]
 #[template(path = "groups.html")]
@@ -61,6 +64,9 @@ pub(crate) struct GroupPage {
     epochs: Option<Epochs>,
     waiting_for: Option<String>,
     lag: i64,
+    /// The age of the oldest unread record.
+    lag_seconds: Option<i64>,
+    stuck_partitions: Vec<String>,
     /// The part of the lag in partitions without a committed offset.
     uncommitted: i64,
     /// The part of the lag that a read_committed consumer cannot read yet.
@@ -84,18 +90,31 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
     let group = group.ok_or_else(|| HttpError::not_found(format!("there is no group {id:?}")))?;
     // The history has only the sums of all topics.
     let charts: &[_] = if group.has_hidden_topics { &[] } else { &[chart::LAG, chart::PROGRESS] };
-    let GroupDetail { state, protocol_type, protocol, epochs, waiting_for, members, offsets, queue, .. } =
-        group;
+    let GroupDetail {
+        state, protocol_type, protocol, epochs, waiting_for, members, mut offsets, queue, ..
+    } = group;
     let lag = queue.as_ref().map_or_else(|| offsets.iter().map(|one| one.lag).sum(), |queue| queue.lag);
     let uncommitted = offsets.iter().filter(|one| one.offset.is_none()).map(|one| one.lag).sum();
     let held_back = offsets.iter().map(|one| one.held_back).sum();
+    groups::add_lag_seconds(&request.app.broker, &mut offsets).await?;
+    // A group that has read everything may stand before a marker for any time, so the first record must be old too.
+    for row in offsets.iter_mut().filter(|row| row.lag_seconds >= Some(STUCK_SECONDS)) {
+        let time = row
+            .offset
+            .and_then(|offset| request.app.history.standstill(&id, &row.topic, (row.partition, offset)));
+        row.stuck_seconds =
+            time.map(|time| time.as_secs() as i64).filter(|seconds| *seconds >= STUCK_SECONDS);
+    }
+    let stuck = offsets.iter().filter(|row| row.stuck_seconds.is_some());
+    let stuck_partitions = stuck.map(|row| format!("{}-{}", row.topic, row.partition)).collect();
+    let lag_seconds = offsets.iter().filter_map(|row| row.lag_seconds).max();
     let (members, members_left_out) = super::truncate(members);
     let (offsets, offsets_left_out) = super::truncate(offsets);
     let diagnosis = diagnosis::read(&request, None).await;
     Ok(GroupPage {
         diagnosis: PageFindings::of(&diagnosis, |finding| finding.group.as_ref() == Some(&id)),
         layout: request.layout(format!("Group {id}"), "Groups"),
-        charts: chart::draw(&request.app.history, Subject::Group(&id), charts),
+        charts: chart::draw(&request.app.history, Subject::Group(&id), charts, request.chart_minutes()),
         id,
         uncommitted,
         held_back,
@@ -105,6 +124,8 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
         epochs,
         waiting_for,
         lag,
+        lag_seconds,
+        stuck_partitions,
         members,
         members_left_out,
         offsets,

@@ -1,18 +1,20 @@
-//! The messages of all partitions of a topic, newest first, with a search.
+//! The messages of all partitions of a topic, with a search.
 //!
 //! The HTML is streamed: the form first, then each match when it is found. The search runs only while the response
 //! is being read, so it ends when the browser stops loading.
 
 use crate::error::HttpError;
-use crate::format::moment;
+use crate::format::{moment, plural, sentence};
 use crate::layout::Layout;
 use crate::record::{RecordRow, unreadable};
 use crate::request::PageRequest;
-use crate::respond::{json, with_type};
-use crate::search::{RecordFilter, Search, Step, requested_ranges};
+use crate::respond::{html, json, with_type};
+use crate::search::{Order, RecordFilter, Search, Step, input_error, requested_ranges};
+use crate::shard::redriven::{self, Redriven};
 use askama::Template;
 use axum::body::Body;
-use axum::response::Response;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -24,6 +26,9 @@ const MAX_TIME: Duration = Duration::from_secs(60);
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 /// The place of the results in `messages.html`.
 const RESULTS: &str = "<!-- results -->";
+/// The parameters that decide which records match.
+const CRITERIA: [&str; 9] =
+    ["value", "where", "key", "header", "from", "until", "partition", "offset", "order"];
 
 /// The page around the results.
 #[derive(Template)]
@@ -32,18 +37,36 @@ struct MessagesPage<'a> {
     layout: Layout,
     request: &'a PageRequest,
     topic: &'a str,
+    columns: Vec<String>,
 }
 
 impl MessagesPage<'_> {
+    fn new(request: &PageRequest, columns: Vec<String>) -> MessagesPage<'_> {
+        let topic = request.path_param("topic");
+        MessagesPage { layout: request.layout(format!("Topic {topic}"), "Topics"), request, topic, columns }
+    }
+
+    fn error(&self, name: &str) -> Option<String> {
+        input_error(self.request, name).as_deref().map(sentence)
+    }
+
+    fn is_valid(&self) -> bool {
+        CRITERIA.iter().chain(&["columns"]).all(|name| self.error(name).is_none())
+    }
+
+    /// What a redrive has done. Anyone can write a link, so only numbers are taken from the query.
+    fn outcome(&self) -> Option<String> {
+        let count = |name| self.request.number::<usize>(name).ok().flatten().filter(|count| *count > 0);
+        let sent = count("sent").filter(|_| self.request.query_param("before").is_none())?;
+        let others = count("other_topics").map(|count| format!(" and {}", plural(count, "other topic")));
+        Some(format!("{} sent to {}{}.", plural(sent, "message"), self.topic, others.unwrap_or_default()))
+    }
+
     /// The query for all matches, whichever page of them is shown.
-    fn export_query(&self, format: &str) -> String {
-        let names = ["value", "where", "key", "header", "from", "until", "partition"];
-        let given = names.into_iter().filter_map(|name| Some((name, self.request.query_param(name)?)));
+    fn all_matches(&self, name: &str, value: &str) -> String {
+        let given = CRITERIA.into_iter().filter_map(|name| Some((name, self.request.query_param(name)?)));
         let mut query = form_urlencoded::Serializer::for_suffix("?".to_owned(), 1);
-        query
-            .extend_pairs(given.filter(|(_, value)| !value.is_empty()))
-            .append_pair("format", format)
-            .finish()
+        query.extend_pairs(given.filter(|(_, value)| !value.is_empty())).append_pair(name, value).finish()
     }
 }
 
@@ -57,10 +80,14 @@ struct Results {
     found: usize,
     scanned_offsets: i64,
     total_offsets: i64,
-    /// The query that continues with older records.
+    /// The query that continues with further records.
     next: Option<String>,
     /// Why records with a schema were searched and shown as plain bytes.
     registry_failure: Option<String>,
+    /// The paths in `where` that no searched record has.
+    unseen_fields: Vec<String>,
+    #[serde(skip)]
+    order: Order,
     #[serde(skip)]
     is_last: bool,
     /// Whether the rows have a box with which they are selected for republishing.
@@ -73,15 +100,19 @@ struct Results {
 struct RunningSearch {
     request: PageRequest,
     search: Search,
+    redriven: Redriven,
     deadline: Instant,
     found: usize,
 }
 
 pub(crate) async fn as_html(request: PageRequest) -> Result<Response, HttpError> {
+    let form = MessagesPage::new(&request, Vec::new());
+    if !form.is_valid() {
+        return Ok((StatusCode::BAD_REQUEST, html(&form)).into_response());
+    }
     let search = RunningSearch::start(request).await?;
-    let request = &search.request;
-    let topic = search.request.path_param("topic");
-    let page = MessagesPage { layout: request.layout(format!("Topic {topic}"), "Topics"), request, topic };
+    let columns = search.search.filter.columns.iter().map(|path| path.text.clone()).collect();
+    let page = MessagesPage::new(&search.request, columns);
     let mut head = page.render().map_err(unreadable)?;
     let tail = head.split_off(head.find(RESULTS).unwrap_or(head.len()));
     let results = stream::unfold(Some(search), |search| async {
@@ -108,8 +139,9 @@ impl RunningSearch {
         let filter = RecordFilter::of(&request)?;
         let ranges = requested_ranges(&request, &filter).await?;
         let count = request.number("count")?.unwrap_or(DEFAULT_ROWS).clamp(1, MAX_ROWS);
+        let redriven = redriven::of_topic(&request.app.broker, topic.clone()).await?;
         let search = Search::new(&request, topic, filter, ranges, count);
-        Ok(RunningSearch { request, search, deadline: Instant::now() + MAX_TIME, found: 0 })
+        Ok(RunningSearch { request, search, redriven, deadline: Instant::now() + MAX_TIME, found: 0 })
     }
 
     /// Searches for about this long, or to the end.
@@ -124,16 +156,26 @@ impl RunningSearch {
                 Step::End => break true,
             }
         };
+        for row in &mut records {
+            let offsets = self.redriven.get(&row.partition);
+            if let Some(letter) = &mut row.dead_letter
+                && offsets.is_none_or(|offsets| !offsets.is_uncertain(row.offset))
+            {
+                letter.redriven = Some(offsets.is_some_and(|offsets| offsets.contains(row.offset)));
+            }
+        }
         self.found += records.len();
-        let before =
-            self.search.continuation().map(|ends| ends.iter().map(i64::to_string).collect::<Vec<_>>());
+        let order = self.search.filter.order;
+        let ends = self.search.continuation().map(|ends| ends.iter().map(i64::to_string).collect::<Vec<_>>());
         Ok(Results {
             topic: self.request.path_param("topic").to_owned(),
             records,
             found: self.found,
             scanned_offsets: self.search.scanned(),
             total_offsets: self.search.total,
-            next: before.map(|ends| self.request.query_with("before", &ends.join("."))),
+            next: ends.map(|ends| self.request.query_with(order.continuation_parameter(), &ends.join("."))),
+            unseen_fields: self.search.filter.unseen_paths(),
+            order,
             registry_failure: self.search.decoder.failure().map(str::to_owned),
             is_last,
             is_selectable: self.request.check_writable().is_ok(),

@@ -146,7 +146,7 @@ impl Overview {
         let broker = &app.broker;
         let metrics = broker.metrics();
         let charts = [chart::RECORDS, chart::BYTES, chart::LATENCY, chart::LAG];
-        self.charts = chart::draw(&app.history, Subject::Broker, &charts);
+        self.charts = chart::draw(&app.history, Subject::Broker, &charts, self.layout.chart_minutes);
         self.nodes = broker.nodes().into_iter().map(NodeRow::of).collect();
         self.apis = metrics.apis().filter_map(ApiRow::of).collect();
         self.apis.sort_by_key(|api| Reverse(api.requests));

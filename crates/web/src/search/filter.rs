@@ -1,15 +1,23 @@
-//! Which records a search finds.
+//! Which records a search finds, in which order, and which of their fields it lists.
 
+use super::Order;
 use crate::decoder::{RecordDecoder, RecordPart};
 use crate::error::HttpError;
 use crate::format::{ByteText, from_hex, hex, parse_moment};
 use crate::record::DEFAULT_SHOWN;
 use crate::request::PageRequest;
 use memchr::memmem;
-use ottla_admin::filter::Filter;
+use ottla_admin::filter::{FieldPath, Filter};
 use ottla_registry_formats::DecodedValue;
+use ottla_sync::Mutex;
 use ottla_text::unescape_json;
 use ottla_wire::batch::{BatchHeader, Record};
+use std::collections::BTreeSet;
+
+const MAX_COLUMNS: usize = 6;
+/// Without a choice of columns, this many fields of the conditions are shown.
+const DEFAULT_COLUMNS: usize = 3;
+const CELL_CHARS: usize = 160;
 
 /// What a record must contain, as it is stored or as a page shows it. An empty text matches every record.
 pub(crate) struct RecordFilter {
@@ -22,6 +30,34 @@ pub(crate) struct RecordFilter {
     /// Both times are included.
     pub(crate) from_ms: Option<i64>,
     until_ms: Option<i64>,
+    pub(crate) order: Order,
+    pub(crate) columns: Vec<FieldPath>,
+    /// The paths of `fields` that no record has had; none before the first record.
+    unseen_paths: Mutex<Option<BTreeSet<String>>>,
+}
+
+/// What is wrong with one field of the search form.
+pub(crate) fn input_error(request: &PageRequest, name: &str) -> Option<String> {
+    let text = request.query_param(name).filter(|text| !text.trim().is_empty())?;
+    match name {
+        "where" => text.parse::<Filter>().err(),
+        "from" | "until" => parse_moment(text).err(),
+        "columns" => parse_columns(text).err(),
+        "partition" | "offset" => request.number::<i64>(name).err().map(|error| error.error),
+        _ => None,
+    }
+}
+
+fn parse_columns(text: &str) -> Result<Vec<FieldPath>, String> {
+    Some(FieldPath::parse_list(text)?)
+        .filter(|paths| paths.len() <= MAX_COLUMNS)
+        .ok_or_else(|| format!("choose at most {MAX_COLUMNS} columns"))
+}
+
+fn default_columns(fields: Option<&Filter>) -> Vec<FieldPath> {
+    let mut seen = BTreeSet::new();
+    let distinct = fields.into_iter().flat_map(Filter::fields).filter(|path| seen.insert(path.text.clone()));
+    distinct.take(DEFAULT_COLUMNS).cloned().collect()
 }
 
 impl RecordFilter {
@@ -29,11 +65,16 @@ impl RecordFilter {
     pub(crate) fn of(request: &PageRequest) -> Result<RecordFilter, HttpError> {
         let given = |name| request.query_param(name).filter(|text| !text.trim().is_empty());
         let time = |name| given(name).map(parse_moment).transpose().map_err(HttpError::bad_request);
+        let fields = given("where").map(str::parse::<Filter>).transpose().map_err(HttpError::bad_request)?;
+        let columns = given("columns").map(parse_columns).transpose().map_err(HttpError::bad_request)?;
         Ok(RecordFilter {
             key: request.text("key"),
             value: request.text("value"),
             header: request.text("header"),
-            fields: given("where").map(str::parse::<Filter>).transpose().map_err(HttpError::bad_request)?,
+            columns: columns.unwrap_or_else(|| default_columns(fields.as_ref())),
+            fields,
+            order: given("order").map_or(Ok(Order::Newest), Order::parse).map_err(HttpError::bad_request)?,
+            unseen_paths: Mutex::default(),
             from_ms: time("from")?,
             until_ms: time("until")?,
         })
@@ -67,11 +108,32 @@ impl RecordFilter {
                     .flat_map(views)
                     .any(|json| has_text(json, self.text(part)))
         });
-        has_texts
-            && self.fields.as_ref().is_none_or(|fields| match decoder.json(record, RecordPart::Value) {
-                Some(decoded) => fields.matches(&views(&decoded)),
-                None => fields.matches(record.value.as_slice()),
-            })
+        let Some(fields) = self.fields.as_ref().filter(|_| has_texts) else { return has_texts };
+        let decoded = decoder.json(record, RecordPart::Value);
+        let views = decoded.as_ref().map_or_else(|| Vec::from_iter(record.value), views);
+        let mut unseen = self.unseen_paths.lock();
+        let unseen = unseen.get_or_insert_with(|| fields.paths().map(str::to_owned).collect());
+        if !unseen.is_empty() {
+            for path in fields.paths_in(&views) {
+                unseen.remove(path);
+            }
+        }
+        fields.matches(&views)
+    }
+
+    /// The paths of the conditions that none of the records so far has had.
+    pub(crate) fn unseen_paths(&self) -> Vec<String> {
+        self.unseen_paths.lock().iter().flatten().cloned().collect()
+    }
+
+    /// The text of each column, if the record has that field.
+    pub(super) fn cells(&self, record: &Record<'_>, decoder: &mut RecordDecoder) -> Vec<Option<String>> {
+        let decoded = self.columns.first().and_then(|_| decoder.json(record, RecordPart::Value));
+        let views = decoded.as_ref().map_or_else(|| Vec::from_iter(record.value), views);
+        self.columns
+            .iter()
+            .map(|path| Some(path.text_in(&views)?.chars().take(CELL_CHARS).collect()))
+            .collect()
     }
 
     fn text(&self, part: RecordPart) -> &str {

@@ -1,7 +1,7 @@
 //! The figures of topics, groups and transactions. They are read in pieces, between which clients are served.
 
 use super::lag::{self, TopicLag};
-use super::lag_age::OldestUnread;
+use super::lag_age::{AGE_READ_TIME, MAX_AGE_READS, OldestUnread};
 use super::lag_largest::Largest;
 use super::topics::partitions;
 use ottla_broker::host::HostError;
@@ -11,13 +11,9 @@ use ottla_core::registry::RegistryCounts;
 use ottla_core::{Shard, StateBytes};
 use ottla_types::Millis;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// The topics, partitions, groups and offsets after which a piece ends.
 const PIECE: usize = 4000;
-/// The most partitions of which a scrape reads a batch for the lag in seconds, and the longest time for all of them.
-const MAX_AGE_READS: usize = 200;
-const AGE_READ_TIME: Duration = Duration::from_secs(2);
 
 /// The states of a group, by Kafka's names.
 pub(crate) const GROUP_STATES: [GroupState; 6] = [
@@ -113,6 +109,16 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError>
         }
     }
     figures.add_worst_lags();
+    if figures.left_out > 0 {
+        // Every scrape would repeat it, and the metric has the current number.
+        static LOGGED: std::sync::Once = std::sync::Once::new();
+        LOGGED.call_once(|| {
+            tracing::warn!(
+                limit = "ottla.metrics.series.max",
+                "a limit has been reached: metrics leave out some series"
+            );
+        });
+    }
     let is_estimate = |one: &&mut OffsetFigures| one.oldest_unread.is_some_and(|oldest| oldest.is_estimate);
     let refine = async {
         for one in figures.offsets.iter_mut().filter(is_estimate).take(MAX_AGE_READS) {

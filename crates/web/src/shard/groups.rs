@@ -7,6 +7,7 @@ pub(crate) use share::QueueDetail;
 
 use super::blocking::{Blocker, OpenTransactions};
 use super::lag::{self, PartitionLag};
+use super::lag_age::{AGE_READ_TIME, MAX_AGE_READS, OldestUnread};
 use crate::format::ByteText;
 use crate::user::User;
 use ottla_broker::Context;
@@ -114,6 +115,12 @@ pub(crate) struct OffsetRow {
     /// The part of the lag that a read_committed consumer cannot read yet.
     pub(crate) held_back: i64,
     pub(crate) held: Option<Blocker>,
+    #[serde(skip)]
+    pub(crate) oldest_unread: Option<OldestUnread>,
+    /// The age of the first unread record.
+    pub(crate) lag_seconds: Option<i64>,
+    /// How long the offset has stayed the same in spite of lag, if that is unusually long.
+    pub(crate) stuck_seconds: Option<i64>,
     pub(crate) metadata: String,
     pub(crate) committed_ms: Option<i64>,
     /// Producers whose open transactions stage another offset for the partition.
@@ -142,6 +149,23 @@ pub(crate) async fn find(broker: &Context, user: User, id: String) -> Result<Opt
         Some(GroupDetail { has_hidden_topics, ..detail }.restricted_to(&user))
     });
     Ok(read.await?.map(GroupDetail::with_missing_members))
+}
+
+/// Sets the lag in seconds. With a slow disk, some of the figures remain estimates.
+pub(crate) async fn add_lag_seconds(broker: &Context, rows: &mut [OffsetRow]) -> Result<(), HostError> {
+    let is_estimate = |row: &&mut OffsetRow| row.oldest_unread.is_some_and(|oldest| oldest.is_estimate);
+    let refine = async {
+        for row in rows.iter_mut().filter(is_estimate).take(MAX_AGE_READS) {
+            let read = OldestUnread::in_batches(broker, &row.topic, row.partition, row.offset.unwrap_or(0));
+            row.oldest_unread = read.await.unwrap_or(row.oldest_unread);
+        }
+    };
+    let _ = tokio::time::timeout(AGE_READ_TIME, refine).await;
+    let now = broker.host().peek(|shard, now, _| shard.wall(now)).await?;
+    for row in rows {
+        row.lag_seconds = row.oldest_unread.map(|oldest| (now.0 - oldest.timestamp_ms).max(0) / 1000);
+    }
+    Ok(())
 }
 
 /// Removes the topics that the user may not describe. Returns whether there were any.
@@ -291,6 +315,9 @@ fn offset_rows(shard: &Shard, group_id: &str, lags: Vec<PartitionLag<'_>>, now: 
             lag: one.lag,
             held_back: one.held_back(),
             held: open.blocker(one.log).filter(|_| one.held_back() > 0),
+            oldest_unread: OldestUnread::in_index(one.log, one.offset.unwrap_or(0)),
+            lag_seconds: None,
+            stuck_seconds: None,
             metadata: committed.map(|committed| committed.metadata.clone()).unwrap_or_default(),
             committed_ms: committed.map(|committed| committed.at.0),
             staged_by: shard.offsets().stagers(group_id, one.at).map(|producer| producer.0).collect(),

@@ -39,6 +39,9 @@ pub(crate) struct TopicLag {
     pub(crate) held_back: i64,
     #[serde(skip)]
     pub(crate) offset_sum: i64,
+    /// The partitions with a committed offset and readable records after it, and that offset.
+    #[serde(skip)]
+    pub(crate) waiting: Vec<(i32, i64)>,
 }
 
 /// A group with the topics that it reads.
@@ -118,6 +121,9 @@ pub(super) fn by_topic(lags: &[PartitionLag<'_>]) -> Vec<TopicLag> {
         lag: lags.iter().map(|one| one.lag).sum(),
         uncommitted: lags.iter().filter(|one| one.offset.is_none()).map(|one| one.lag).sum(),
         held_back: lags.iter().map(PartitionLag::held_back).sum(),
+        waiting: (lags.iter().filter(|one| one.lag > one.held_back()))
+            .filter_map(|one| Some((one.at.partition, one.offset?)))
+            .collect(),
         // Clients can commit any number.
         offset_sum: lags.iter().filter_map(|one| one.offset).fold(0, i64::saturating_add),
     };

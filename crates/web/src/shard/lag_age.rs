@@ -8,10 +8,14 @@ use ottla_core::partitions::{Isolation, Partition, Source};
 use ottla_types::record::BatchPlace;
 use ottla_types::{Millis, Offset};
 use ottla_wire::batch::split;
+use std::time::Duration;
 
 /// The most markers in a row that are skipped in the index. After that the batches are read.
 const MAX_MARKERS: usize = 16;
 const READ_BYTES: u64 = 4 << 10;
+/// The most estimates that one page replaces by reading batches, and how long it may take.
+pub(super) const MAX_AGE_READS: usize = 200;
+pub(super) const AGE_READ_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OldestUnread {

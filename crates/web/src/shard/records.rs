@@ -131,6 +131,26 @@ pub(crate) async fn search_ranges(
     broker.host().read(all).await
 }
 
+/// Reads about [`WINDOW_BYTES`] at the start of `offsets`. Returns the offset up to which the batches are complete.
+pub(crate) async fn read_first(
+    broker: &Context,
+    topic: &str,
+    partition: i32,
+    offsets: Range<i64>,
+) -> Result<(i64, Vec<RecordRange>), ReadError> {
+    let query = RecordQuery {
+        topic: topic.to_owned(),
+        partition,
+        offset: Some(offsets.start),
+        count: 0,
+        end: Some(offsets.end),
+        max_bytes: WINDOW_BYTES,
+    };
+    let piece = read(broker, query).await?;
+    let last = piece.chunks.iter().flat_map(split).map_while(Result::ok).last();
+    Ok((last.map_or(offsets.end - 1, |batch| batch.header().last_offset().max(offsets.start)), vec![piece]))
+}
+
 /// Reads about [`WINDOW_BYTES`] at the end of `offsets`. Returns the offset from which the batches are complete. The
 /// batches may hold offsets outside of the range too.
 pub(crate) async fn read_last(
@@ -157,18 +177,9 @@ pub(crate) async fn read_last(
     let mut next = from;
     let mut pieces = Vec::new();
     while next < end {
-        let query = RecordQuery {
-            topic: topic.to_owned(),
-            partition,
-            offset: Some(next),
-            count: 0,
-            end: Some(end),
-            max_bytes: WINDOW_BYTES,
-        };
-        let piece = read(broker, query).await?;
-        let last = piece.chunks.iter().flat_map(split).map_while(Result::ok).last();
-        next = last.map_or(end, |batch| batch.header().last_offset().max(next) + 1);
-        pieces.push(piece);
+        let (last, piece) = read_first(broker, topic, partition, next..end).await?;
+        next = last + 1;
+        pieces.extend(piece);
     }
     Ok((from, pieces))
 }

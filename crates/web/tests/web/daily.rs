@@ -193,3 +193,43 @@ async fn every_link_and_redirect_has_the_path_prefix() {
     assert_eq!(world.get("/tools/ottla/registry/subjects").await.text, "[]");
     assert_eq!(world.get("/tools/ottlax/topics").await.status, StatusCode::NOT_FOUND);
 }
+
+#[tokio::test]
+async fn a_redrive_takes_all_matches_and_notices_a_repeat() {
+    let world = World::new().await;
+    world.create("letters", 1).await;
+    world.create("orders", 1).await;
+    let spring = [("kafka_dlt-original-topic", &b"orders"[..]), ("kafka_dlt-exception-message", b"no stock")];
+    send(&world, (0..120).map(|number| with_headers(record("k", &number.to_string()), &spring)).collect())
+        .await;
+    act(&world, "republish?topic=letters&all=true&value=11", &[("to", "")]).await;
+    let newest = &world.json("/topics/letters/messages").await["records"][0]["dead_letter"];
+    assert!(newest["redriven"] == true && newest["error"] == "no stock", "{newest}");
+
+    let all = "republish?topic=letters&all=true";
+    let page = review(&world, all, &[("to", "")]).await;
+    assert!(
+        page.text.contains("already sent 11 selected") && page.text.contains("109 messages will be sent")
+    );
+    assert_eq!(confirm(&world, &page).await, StatusCode::SEE_OTHER);
+    assert_eq!(confirm(&world, &page).await, StatusCode::CONFLICT);
+    assert_eq!(review(&world, all, &[("to", "")]).await.status, StatusCode::CONFLICT);
+    assert_eq!(stored(&world, "orders").await.len(), 120);
+    act(&world, all, &[("to", ""), ("again", "on")]).await;
+    assert_eq!(stored(&world, "orders").await.len(), 240);
+}
+
+#[tokio::test]
+async fn no_form_drops_a_value_that_was_typed() {
+    let world = World::new().await;
+    world.create("letters", 1).await;
+    world.commit("g", 0, 0).await;
+    for (action, choice) in [
+        ("reset-offsets?group=g", ("to", "earliest")),
+        ("publish?topic=letters", ("tombstone", "on")),
+        ("configure-topic?topic=letters&key=retention.ms", ("inherit", "on")),
+    ] {
+        let refused = review(&world, action, &[choice, ("key", ""), ("value", "12345")]).await;
+        assert!(refused.status == StatusCode::BAD_REQUEST && refused.text.contains("clear it"), "{action}");
+    }
+}

@@ -134,3 +134,30 @@ async fn a_search_finds_what_a_page_shows() {
         assert_eq!(times(&world, query).await, expected, "{query}");
     }
 }
+
+#[tokio::test]
+async fn pages_can_start_with_the_oldest_record_or_at_an_offset() {
+    let world = three_partitions().await;
+    assert_eq!(times(&world, "order=oldest&count=333").await, Vec::from_iter(0..1800));
+    let matches = (0..1800).filter(|time: &i64| time.to_string().contains("77"));
+    assert_eq!(times(&world, "order=oldest&key=77&count=4").await, Vec::from_iter(matches));
+    assert_eq!(times(&world, "order=oldest&partition=1&offset=598&count=1").await, [1795, 1798]);
+    assert_eq!(times(&world, "partition=1&offset=1&count=1").await, [4, 1]);
+}
+
+#[tokio::test]
+async fn a_search_shows_its_fields_and_explains_its_mistakes() {
+    let world = World::new().await;
+    world.create("letters", 1).await;
+    world
+        .append(0, [1], &json!({ "padding": "x".repeat(5000), "total": 7, "who": HOSTILE }).to_string())
+        .await;
+    let search = async |query: &str| world.json(&format!("/topics/letters/messages?{query}")).await;
+    assert_eq!(search("where=total%3E5").await["records"][0]["columns"], json!(["7"]));
+    assert_eq!(search("columns=who,none").await["records"][0]["columns"], json!([HOSTILE, null]));
+    assert!(!world.page("/topics/letters/messages?columns=who").await.contains(HOSTILE));
+    assert_eq!(search("where=totl%3E5").await["unseen_fields"], json!(["totl"]));
+    let refused = world.get("/topics/letters/messages?from=30.12.2026").await;
+    assert_eq!(refused.status, StatusCode::BAD_REQUEST);
+    assert!(refused.text.contains("value=\"30.12.2026\"") && refused.text.contains("id=\"error-from\""));
+}

@@ -1,11 +1,18 @@
 //! The lag of a group in each partition of the topics in which it has an offset or an assignment.
 
-use crate::arguments::position::Position;
+use crate::arguments::position::{Position, now_ms};
 use crate::failure::Failure;
 use crate::output::out::Out;
+use crate::records::range_reader::RangeReader;
 use ottla_client::{Client, CommittedOffset, Isolation, Start};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The lag in seconds needs a Fetch for each partition. After this time, the remaining ones are left without it.
+const AGE_READ_TIME: Duration = Duration::from_secs(3);
+/// A table shows the lag in seconds if it has reached this.
+const NOTABLE_LAG_SECONDS: i64 = 30;
 
 #[derive(Default)]
 pub(super) struct PartitionLag {
@@ -17,6 +24,8 @@ pub(super) struct PartitionLag {
     pub(super) lag: Option<i64>,
     /// The part of the lag that is after the start of an open transaction.
     pub(super) held_back: Option<i64>,
+    /// The age of the first unread record.
+    pub(super) lag_seconds: Option<i64>,
     pub(super) member: Option<String>,
     pub(super) metadata: String,
 }
@@ -127,6 +136,26 @@ pub(super) async fn add_held_back(
     Ok(())
 }
 
+/// Reads the largest lags first, as far as the principal may read their records.
+pub(super) async fn add_seconds(client: &Client, lags: &mut [PartitionLag]) {
+    let mut rows: Vec<_> = lags.iter_mut().collect();
+    rows.sort_by_key(|row| std::cmp::Reverse(row.lag));
+    let mut reader = RangeReader::new(client);
+    let read_all = async {
+        for row in rows {
+            let Some((end, lag)) = row.end.zip(row.lag) else { continue };
+            row.lag_seconds = match reader.first(&row.topic, row.partition, end - lag..end).await {
+                Ok(Some(record)) if record.timestamp >= 0 => {
+                    Some((now_ms() - record.timestamp).max(0) / 1000)
+                }
+                Ok(None) if row.held_back == Some(0) => Some(0),
+                Ok(_) | Err(_) => None,
+            };
+        }
+    };
+    let _ = tokio::time::timeout(AGE_READ_TIME, read_all).await;
+}
+
 pub(super) fn total_held_back(lags: &[PartitionLag]) -> Option<i64> {
     lags.iter().filter_map(|row| row.held_back).reduce(i64::saturating_add)
 }
@@ -147,6 +176,7 @@ pub(super) fn objects(lags: &[PartitionLag], is_share: bool) -> Vec<Value> {
             "end": row.end,
             "lag": row.lag,
             "held_back": row.held_back,
+            "lag_seconds": row.lag_seconds,
             "member": row.member,
             "metadata": row.metadata,
         }),
@@ -157,20 +187,34 @@ pub(super) fn objects(lags: &[PartitionLag], is_share: bool) -> Vec<Value> {
 pub(super) fn print(lags: &[PartitionLag], is_share: bool, json: bool, out: &mut Out) -> Result<(), Failure> {
     let columns: &[&str] = match is_share {
         true => &["topic", "partition", "start", "lag", "held_back"],
-        false => &["topic", "partition", "committed", "end", "lag", "held_back", "member", "metadata"],
+        false => &[
+            "topic",
+            "partition",
+            "committed",
+            "end",
+            "lag",
+            "lag_seconds",
+            "held_back",
+            "member",
+            "metadata",
+        ],
     };
     print_objects(columns, &objects(lags, is_share), json, out)
 }
 
-/// Prints objects that have the field `held_back`. A table has that column only if something is held back.
+/// A table has the columns `held_back` and `lag_seconds` only if they show something of note.
 pub(super) fn print_objects(
     columns: &[&str],
     objects: &[Value],
     json: bool,
     out: &mut Out,
 ) -> Result<(), Failure> {
-    let is_held_back = objects.iter().any(|object| object["held_back"].as_i64() > Some(0));
-    let columns: Vec<&str> =
-        columns.iter().copied().filter(|name| is_held_back || *name != "held_back").collect();
+    let reaches = |name: &str, least| objects.iter().any(|object| object[name].as_i64() >= Some(least));
+    let is_shown = |name: &&str| match *name {
+        "held_back" => reaches(name, 1),
+        "lag_seconds" => reaches(name, NOTABLE_LAG_SECONDS),
+        _ => true,
+    };
+    let columns: Vec<&str> = columns.iter().copied().filter(is_shown).collect();
     Ok(out.objects(json, &columns, objects)?)
 }

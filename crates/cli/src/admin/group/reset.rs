@@ -9,7 +9,7 @@ use crate::failure::{Failure, refused};
 use crate::output::out::{Out, numbers};
 use crate::output::terminal::say;
 use clap::{ArgGroup, Args};
-use ottla_client::{Client, ClientError, Coordinator, GroupOffset, Isolation};
+use ottla_client::{Client, ClientError, CommittedOffset, Coordinator, GroupOffset, Isolation};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
@@ -75,13 +75,16 @@ impl Reset {
         let (current, is_share) = self.current_offsets(client).await?;
         let saved =
             self.from_file.as_deref().map(|path| saved_offsets::read(path, &self.group)).transpose()?;
-        let changes = self.plan(client, &current, saved.as_ref()).await?;
+        let mut changes = self.plan(client, &current, saved.as_ref()).await?;
         if changes.is_empty() {
             return Err(Failure::new(format!("there are no offsets to change for {}", quoted(&self.group)))
                 .remedy("Specify them with --topic and --to."));
         }
         if saved.is_some() {
             warn_of_unsaved(&current, &changes);
+        }
+        if !is_share && !current.is_empty() {
+            keep_metadata(client.committed_so_far(&self.group).await?, &mut changes);
         }
         if self.dry_run {
             say("dry run: nothing was changed");
@@ -111,7 +114,7 @@ impl Reset {
                 Some(OffsetCommitRequestPartition {
                     partition_index: *partition,
                     committed_offset: new.offset?,
-                    committed_metadata: Some(new.metadata.as_str().into()),
+                    committed_metadata: Some(new.metadata.as_deref().unwrap_or_default().into()),
                     ..Default::default()
                 })
             });
@@ -231,6 +234,27 @@ fn rows(offsets: &SavedOffsets) -> impl Iterator<Item = (&str, i32, &SavedOffset
     offsets
         .iter()
         .flat_map(|(topic, all)| all.iter().map(move |(partition, one)| (topic.as_str(), *partition, one)))
+}
+
+/// Metadata describes its offset. Unless the file has its own, it stays if the offset does, and is otherwise cleared.
+fn keep_metadata(committed: Vec<CommittedOffset>, changes: &mut SavedOffsets) {
+    let mut cleared = BTreeMap::<String, Vec<i32>>::new();
+    for CommittedOffset { offset: at, metadata } in
+        committed.into_iter().filter(|one| !one.metadata.is_empty())
+    {
+        let new = changes.get_mut(&at.topic).and_then(|partitions| partitions.get_mut(&at.partition));
+        match new.filter(|new| new.metadata.is_none()) {
+            Some(new) if new.offset == Some(at.offset) => new.metadata = Some(metadata),
+            Some(_) => cleared.entry(at.topic).or_default().push(at.partition),
+            None => {}
+        }
+    }
+    for (topic, partitions) in cleared {
+        say(format!(
+            "this reset clears the metadata of {topic}[{}]; `ottla group offsets -o json` saves offsets with theirs",
+            numbers(&partitions)
+        ));
+    }
 }
 
 /// A file may be meant for only some partitions, so the others keep their offsets.

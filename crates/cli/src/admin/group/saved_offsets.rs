@@ -1,4 +1,6 @@
-//! Reads a file of offsets: the JSON of `ottla group offsets`, or the CSV of `kafka-consumer-groups --export`.
+//! Reads a file of offsets: the JSON of `ottla group offsets`, or a table.
+
+mod table;
 
 use crate::failure::Failure;
 use serde_json::Value;
@@ -10,7 +12,8 @@ use std::path::Path;
 pub(super) struct SavedOffset {
     /// None if nothing is committed.
     pub(super) offset: Option<i64>,
-    pub(super) metadata: String,
+    /// None if the file has no such field.
+    pub(super) metadata: Option<String>,
 }
 
 /// By topic and partition.
@@ -34,8 +37,11 @@ pub(super) fn read(path: &Path, group: &str) -> Result<SavedOffsets, Failure> {
 }
 
 fn parse(text: &str, group: &str) -> Result<SavedOffsets, String> {
-    let entries =
-        if text.trim_start().starts_with(['[', '{']) { from_json(text)? } else { from_csv(text, group)? };
+    let entries = if text.trim_start().starts_with(['[', '{']) {
+        from_json(text)?
+    } else {
+        table::entries(text, group)?
+    };
     let mut offsets = SavedOffsets::new();
     for Entry { topic, partition, saved } in entries {
         let earlier = offsets.entry(topic.clone()).or_default().insert(partition, saved.clone());
@@ -60,49 +66,11 @@ fn from_json(text: &str) -> Result<Vec<Entry>, String> {
         };
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let offset = if offset.is_null() { None } else { Some(whole_number("offset", &text(offset))?) };
-        let metadata = row["metadata"].as_str().unwrap_or_default().to_owned();
+        let metadata = row["metadata"].as_str().map(str::to_owned);
         let partition = whole_number("partition", &text(partition))?;
         Ok(Entry { topic: topic.to_owned(), partition, saved: SavedOffset { offset, metadata } })
     };
     (1..).zip(rows).map(|(number, row)| entry(row).map_err(|why| format!("entry {number} {why}"))).collect()
-}
-
-/// For several groups, Kafka puts the group in front. Only its name can contain a comma.
-fn from_csv(text: &str, group: &str) -> Result<Vec<Entry>, String> {
-    let mut entries = Vec::new();
-    let mut has_other_groups = false;
-    for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
-        let wrong = |why: String| format!("line {number} {why}");
-        let fields: Vec<String> = line.rsplitn(4, ',').map(unquoted).collect();
-        let [offset, partition, topic, own_group @ ..] = &fields[..] else {
-            return Err(wrong("is neither JSON nor TOPIC,PARTITION,OFFSET".to_owned()));
-        };
-        if partition.eq_ignore_ascii_case("partition") {
-            continue;
-        }
-        if own_group.iter().any(|own| own != group) {
-            has_other_groups = true;
-            continue;
-        }
-        let offset = Some(whole_number("offset", offset).map_err(wrong)?);
-        let partition = whole_number("partition", partition).map_err(wrong)?;
-        entries.push(Entry {
-            topic: topic.clone(),
-            partition,
-            saved: SavedOffset { offset, ..Default::default() },
-        });
-    }
-    match (entries.is_empty(), has_other_groups) {
-        (true, true) => Err(format!("it only contains offsets for groups other than {group:?}")),
-        (true, false) => Err("it contains no offsets".to_owned()),
-        (false, _) => Ok(entries),
-    }
-}
-
-fn unquoted(field: &str) -> String {
-    let field = field.trim();
-    let inside = field.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-    inside.map_or_else(|| field.to_owned(), |inside| inside.replace("\"\"", "\""))
 }
 
 /// Spreadsheets and pandas write 9 as `9.0`, which is exact only below 2^53.
@@ -125,6 +93,12 @@ mod tests {
         for text in [
             r#"{"offsets":[{"topic":"t","partition":"1","committed":9.0}]}"#,
             "t,1,9\r\n\r\n",
+            "topic,partition,offset,note\nt,1,9,\"stuck, again\"",
+            "Offset;Topic;Partition\n9;t;1\n;;",
+            "t\t1\t9",
+            "t 1  9",
+            "g,1,t,1,9",
+            "TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET\nt 1 9 20",
             "topic,partition,offset\n\"t\", 1, 9\n",
             "other,t,1,5\n\"g,1\",t,1,9\n",
         ] {
@@ -133,11 +107,22 @@ mod tests {
     }
 
     #[test]
+    fn a_metadata_column_is_restored_as_it_is() {
+        let saved =
+            parse("topic,partition,committed,metadata\nt,1,9,\" a,\"\"b\"\"\nc\"\nt,2,,", "g").unwrap();
+        assert_eq!(saved["t"][&1].metadata.as_deref(), Some(" a,\"b\"\nc"));
+        assert_eq!(saved["t"][&2].offset, None);
+    }
+
+    #[test]
     fn a_doubtful_file_is_refused() {
         for (text, reason) in [
             ("", "no offsets"),
             ("t,1", "line 1 is neither"),
             ("t,1,9\nt,1,8", "two different offsets"),
+            ("t,0,1\nt,1,\"1,500\"", "line 2 has the offset \"1,500\""),
+            ("t,0,1\nt,1,1,500", "line 2 has 4 fields"),
+            ("t,0,1,stuck", "the offset \"stuck\""),
             ("t,1,-1", "the offset \"-1\""),
             ("t,1,9.5", "the offset \"9.5\""),
             ("other,t,1,9", "groups other than"),

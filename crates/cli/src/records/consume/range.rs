@@ -1,8 +1,8 @@
 //! Reads ranges of partitions without a group, and finds where the last records of a partition begin.
 
 use super::SHORT_WAIT;
-use super::selector::Selector;
 use crate::failure::Failure;
+use crate::records::selector::Selector;
 use ottla_client::{Client, ClientError, ConsumedRecord, Consumer, Isolation};
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -21,7 +21,7 @@ fn a_copied_event_keeps_its_branch_and_filters_see_through_the_name() {
         assert_eq!(world.out(&format!("consume t -e -f %o --where {filter}"), ""), offsets, "{filter}");
     }
     assert!(world.run("consume t -e --where e.di=1", "").err.contains("no record has the field \"e.di\""));
-    assert_eq!(world.run("consume t -e --where e.id=~1", "").status, 2);
+    assert_eq!(world.run("consume t -e --where e.id~1", "").status, 2);
 }
 
 #[test]

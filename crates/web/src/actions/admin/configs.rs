@@ -1,6 +1,7 @@
 //! Changes one key of a group, or the level of one logger.
 
 use crate::actions::field::{ChangeTable, Control, Field};
+use crate::actions::input::unless_ticked;
 use crate::admin::{self, SettingRow};
 use crate::error::HttpError;
 use crate::format::{sentence, url_encode};
@@ -66,7 +67,7 @@ pub(super) async fn propose_group_key(
 ) -> Result<(ConfigChange, ChangeTable), HttpError> {
     let key = find_group_key(request).await?;
     let value = (request.app.without_unit)(&key.name, form.text("value")?.trim());
-    let value = Some(value).filter(|_| form.text("inherit").is_err());
+    let value = unless_ticked(form, "inherit", value, &key.value)?;
     let row = [key.name.clone(), key.value, value.as_deref().unwrap_or("the broker's value").to_owned()];
     let change = ConfigChange::Group { group: request.text("group"), key: key.name, value };
     Ok((change, ChangeTable::new(["Key", "Current value", "New value"], [row])))

@@ -5,8 +5,10 @@ use crate::error::HttpError;
 use crate::format::size;
 use crate::record::{MAX_DECOMPRESSED, http_error, offset_of, unreadable};
 use crate::shard::records::{self, RecordQuery, RecordRange};
+use ottla_admin::dead_letter::Origin;
 use ottla_wire::batch::{BatchBuilder, Header, NewRecord, Record, split};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The memory of a header besides its bytes.
 const HEADER_BYTES: usize = 48;
@@ -37,9 +39,9 @@ impl RecordCopy {
         length(&self.key) + length(&self.value) + headers.sum::<usize>()
     }
 
-    /// The value of the last header with this name.
-    pub(super) fn header(&self, name: &str) -> Option<&[u8]> {
-        self.headers.iter().rfind(|(own, _)| own == name.as_bytes())?.1.as_deref()
+    /// None if it is not a dead letter.
+    pub(super) fn origin(&self) -> Option<Origin> {
+        Origin::of(|name| self.headers.iter().rfind(|(own, _)| own == name.as_bytes())?.1.as_deref())
     }
 
     pub(super) fn add_to(&self, batch: &mut BatchBuilder, timestamp: i64) {
@@ -62,6 +64,8 @@ pub(super) async fn read(
     max_bytes: usize,
 ) -> Result<Copies, HttpError> {
     let mut copies = Copies::new();
+    let mut bytes = 0;
+    let shared = Arc::new(wanted.clone());
     for &(partition, offset) in wanted {
         if copies.contains_key(&(partition, offset)) {
             continue;
@@ -76,9 +80,11 @@ pub(super) async fn read(
         };
         let range =
             records::read(&app.broker, query).await.map_err(|error| http_error(error, topic, partition))?;
-        let wanted = wanted.clone();
-        copies.append(&mut app.in_background(move || in_first_batch(&range, &wanted)).await??);
-        if copies.values().map(RecordCopy::bytes).sum::<usize>() > max_bytes {
+        let wanted = Arc::clone(&shared);
+        let found = app.in_background(move || in_first_batch(&range, &wanted)).await??;
+        bytes += found.values().map(RecordCopy::bytes).sum::<usize>();
+        copies.extend(found);
+        if bytes > max_bytes {
             return Err(too_large(max_bytes));
         }
     }
@@ -102,7 +108,7 @@ fn in_first_batch(range: &RecordRange, wanted: &BTreeSet<(i32, i64)>) -> Result<
 
 pub(super) fn too_large(max_bytes: usize) -> HttpError {
     HttpError::bad_request(format!(
-        "the selected messages total more than {}; select fewer",
+        "the selected messages total more than {}; select fewer, or use `ottla redrive`",
         size(max_bytes as u64)
     ))
 }

@@ -1,4 +1,4 @@
-//! The filters of `ottla consume`. A record is printed if it passes all of them.
+//! The filters of `ottla consume` and `ottla redrive`. A record is selected if it passes all of them.
 
 use crate::output::terminal::say;
 use crate::registry::decoder::{DecodedRecord, RecordPart};
@@ -13,18 +13,18 @@ use std::collections::BTreeSet;
 
 #[derive(Args)]
 pub(super) struct RecordFilter {
-    /// Only print records whose value contains a match; start with (?i) to ignore ASCII case.
+    /// Only include records whose value contains a match; start with (?i) to ignore ASCII case.
     #[arg(long, value_name = "REGEX", help_heading = "Filters")]
     grep: Vec<Regex>,
-    /// Only print records whose key contains a match.
+    /// Only include records whose key contains a match.
     #[arg(long, value_name = "REGEX", help_heading = "Filters")]
     grep_key: Vec<Regex>,
-    /// Only print records with a header that contains a match; headers are matched as NAME=VALUE.
+    /// Only include records with a header that contains a match; headers are matched as NAME=VALUE.
     #[arg(long, value_name = "REGEX", help_heading = "Filters")]
     grep_header: Vec<Regex>,
-    /// Only print records whose JSON value meets a condition, such as customer.country=CZ or 'items[0].count>=2'. The
+    /// Only include records whose JSON value meets a condition, such as customer.country=CZ or 'items[0].count>=2'. The
     /// operators are =, !=, <, <=, > and >=; combine conditions with `and` and `or`.
-    #[arg(long = "where", value_name = "CONDITION", help_heading = "Filters")]
+    #[arg(long = "where", value_name = "CONDITION", value_parser = filter_or_literal, help_heading = "Filters")]
     fields: Vec<Filter>,
     /// The paths of `fields` that no record has had; none before the first record.
     #[arg(skip)]
@@ -77,6 +77,17 @@ impl RecordFilter {
             ));
         }
     }
+}
+
+/// Scripts pass any text after `PATH=`, so what is not a valid filter is still a comparison.
+fn filter_or_literal(text: &str) -> Result<Filter, String> {
+    text.parse().or_else(|why: String| {
+        let Some((filter, (path, value))) = Filter::literal(text).zip(text.split_once('=')) else {
+            return Err(why);
+        };
+        say(format!("--where compares the field {path:?} with the literal text {value:?}, because {why}"));
+        Ok(filter)
+    })
 }
 
 /// A null key or value matches no pattern. JSON matches as it is written, and with its escapes resolved. Bytes with
