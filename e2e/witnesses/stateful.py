@@ -35,8 +35,14 @@ def process(run, broker, earlier, steps):
         compacted.await_commit(run, broker, name, f"{name}-input", len(expected))
 
 
+def await_recovery(run, faust, starts):
+    """Faust processes records twice if they arrive during its recovery, on Apache Kafka too."""
+    run.wait_for("the completed starts of Faust", lambda: faust.output().count("OK ^"), starts)
+
+
 def restart_after_compaction(run, broker, remaining, meanwhile):
     applications = start_applications(run, broker)
+    await_recovery(run, applications[0], 1)
     process(run, broker, [], BEFORE)
     for application in applications:
         application.kill()
@@ -45,6 +51,7 @@ def restart_after_compaction(run, broker, remaining, meanwhile):
     meanwhile()
     for application in applications:
         application.start()
+    await_recovery(run, applications[0], 2)
     process(run, broker, BEFORE, AFTER)
 
 
