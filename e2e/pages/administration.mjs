@@ -83,7 +83,7 @@ await check("users are added, get a new password and are deleted, and no page ha
 
 await check("a user without ACLs has no page of administration", { ...NO_SCRIPT, status: 403 }, async (page) => {
   await logIn(page, "auditor", "/topics");
-  assert.doesNotMatch(await page.innerText("header nav"), /Administration|Users|ACLs|Quotas/i);
+  assert.doesNotMatch(await page.innerText("header nav"), /Users|ACLs|Quotas|Connections|Nodes|Log levels/i);
   for (const path of [...PAGES, ...FORMS]) assert.equal((await open(page, path)).status(), 403, path);
 });
 

@@ -92,7 +92,9 @@ await check("a reader can neither publish nor republish", { status: 403 }, async
   await openAs(page, "reader", "/topics/failed/messages");
   assert.doesNotMatch(await text(page), /Publish message/);
   await page.locator(".pick").first().check();
-  await follow(page, "Republish selected", "Review");
+  await follow(page, "Republish selected");
+  await page.check("[name=again]");
+  await follow(page, "Review");
   assert.match(await text(page), /User:reader does not have WRITE permission/);
   assert.equal((await page.goto(`${url}/actions/publish?topic=letters`)).status(), 403);
 });
