@@ -35,7 +35,7 @@ pub(super) fn fleet() -> Scenario {
                  leave, and the leader must still accept clients afterwards. For the traffic, three producers of \
                  franz-go write 6 MB/s in records of 16 kB, which one group of three reads. With zones, the producers \
                  name theirs in the client id, and the consumers in `client.rack`. A proxy and the clients count the \
-                 bytes for 20 seconds, with TLS but without the headers of TCP, and without those to PostgreSQL.",
+                 bytes for 45 seconds, with TLS but without the headers of TCP, and without those to PostgreSQL.",
         millis: 0,
         rounds: 1,
         cases: vec![

@@ -22,7 +22,8 @@ const BYTES_PER_SECOND: u32 = 6_000_000;
 /// Until then, the group has formed, its members have found their nodes, and the leader has stopped sending batches
 /// to the nodes that they used at first.
 const WARM_UP: Duration = Duration::from_secs(40);
-const MEASURED: Duration = Duration::from_secs(20);
+/// The time from one flush to the next at this rate.
+const MEASURED: Duration = Duration::from_secs(45);
 /// The most bytes per byte produced: from the leader to its replicas, and between zones for a cheap topic.
 const MAX_SENT: f64 = 1.2;
 const MAX_CHEAP_CROSSED: f64 = 0.05;

@@ -3,14 +3,16 @@
 
 use super::super::Traffic;
 use super::Load;
+use ottla_disk_format::GROUP_HEADER;
 
 /// A forwarded Produce and its response, apart from the batch, with the framing of TLS.
 const REQUEST_BYTES: f64 = 170.0;
-/// What replaces a batch that is in a data object, and its row in the response. Producers that wait for an object put
-/// several batches into a request, so the rest of the request hardly counts.
+/// What replaces a batch that is in a data object, and its row in the response.
 const REFERENCE_BYTES: f64 = 135.0;
-/// The references to one object arrive together, and share slots of a WAL. This is fitted to the benchmark.
-const REFERENCES_PER_SLOT: f64 = 2.0;
+/// Producers that wait for an object put several batches into a request. This is fitted to the benchmark.
+const REFERENCES_PER_REQUEST: f64 = 2.0;
+/// A batch in the flush jobs that the leader gives to its replicas, as measured there.
+const JOB_ENTRY_BYTES: f64 = 25.0;
 /// A batch's record in the log, apart from the batch.
 const ENTRY_BYTES: f64 = 100.0;
 /// A replica's request for news of the log, and a response that names one slot.
@@ -29,23 +31,22 @@ impl Load {
         let uploaded = self.uploaded_by_node() * self.nodes;
         let logged = self.bytes_per_second - uploaded;
         let references = uploaded / self.request_bytes;
-        let requests = batches - references;
+        let requests = batches - references + references / REFERENCES_PER_REQUEST;
         let slots = match self.requests().iter().find(|one| one.purpose == "log") {
             Some(puts) => puts.per_second,
-            None => (requests + references / REFERENCES_PER_SLOT).min(WAL_SLOTS_PER_SECOND),
+            None => requests.min(WAL_SLOTS_PER_SECOND),
         };
         let forwarded = logged + references * REFERENCE_BYTES + requests * REQUEST_BYTES;
         // Each group reads a partition in one of the zones, and a zone receives a batch once.
         let reading_zones = (self.zones.min(self.nodes) - 1.0) * (1.0 - remote.powf(self.groups));
-        let pushed = logged * reading_zones + batches * ENTRY_BYTES * remote_replicas;
+        let headers = batches * ENTRY_BYTES + slots * GROUP_HEADER as f64;
+        let pushed = logged * reading_zones + headers * remote_replicas;
+        let jobs = batches * JOB_ENTRY_BYTES * remote_replicas / (self.nodes - 1.0).max(1.0);
         let rows = [
             ("producers' requests to the leader", remote * forwarded),
             ("log, sent to replicas", if self.is_pushed() { pushed } else { 0.0 }),
-            ("coordination", remote_replicas * (slots * NEWS_BYTES + IDLE_BYTES_PER_SECOND)),
-            (
-                "log, sent to the WAL",
-                if self.has_wal { remote * (logged + batches * ENTRY_BYTES) } else { 0.0 },
-            ),
+            ("coordination", remote_replicas * (slots * NEWS_BYTES + IDLE_BYTES_PER_SECOND) + jobs),
+            ("log, sent to the WAL", if self.has_wal { remote * (logged + headers) } else { 0.0 }),
         ];
         let row = |(purpose, bytes_per_second): (&str, f64)| Traffic {
             purpose: purpose.to_owned(),
