@@ -22,7 +22,9 @@ EXCLUSIONS = {
 def witness(run):
     package = go_suite.editable_copy("kafka-go", "github.com/segmentio/kafka-go@v0.4.51")
     # The suite is written for Kafka's default of this delay.
-    broker = run.start_broker(AUTHORIZER | {"group.initial.rebalance.delay.ms": 3000})
+    settings = AUTHORIZER | {"group.initial.rebalance.delay.ms": 3000}
+    # Its tests of OffsetCommit commit offset 10 in partitions that are empty.
+    broker = run.start_broker(settings | {"ottla.findings.silence": "offset-beyond-end"})
     go_suite.substitute(package.glob("*.go"), r"\b9092\b", str(broker.port))
     go_suite.build(run, package, "-mod=mod")
     env = {"KAFKA_VERSION": KAFKA_VERSION, "KAFKA_SKIP_NETTEST": "1"}

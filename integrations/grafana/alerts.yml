@@ -88,14 +88,14 @@ groups:
         annotations:
           summary: "A transaction has been open for over five minutes. /transactions shows which partitions it is blocking."
       - alert: OttlaConsumerGroupBehind
-        expr: max by (instance, consumergroup, topic) (ottla_consumergroup_lag_seconds) > 600 and on (instance) ottla_is_leader == 1
+        expr: max by (instance, consumergroup, topic) (ottla_consumergroup_lag_seconds{consumergroup!~"ottla-redrive[.].*"}) > 600 and on (instance) ottla_is_leader == 1
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Group {{ $labels.consumergroup }} is over ten minutes behind in {{ $labels.topic }}."
       # This also fires for a librdkafka consumer that starts at the end of a partition that then receives no records.
       - alert: OttlaConsumerGroupNeverCommitted
-        expr: ottla_consumergroup_uncommitted_lag > 0 and on (instance) ottla_is_leader == 1
+        expr: ottla_consumergroup_uncommitted_lag{consumergroup!~"ottla-redrive[.].*"} > 0 and on (instance) ottla_is_leader == 1
         for: 30m
         labels: { severity: warning }
         annotations:

@@ -23,7 +23,7 @@ pub(crate) struct FindingsPage {
 
 impl FindingsPage {
     fn coverage(&self) -> Option<String> {
-        Some(self.checked.as_ref()?.describe(|time| format!("{} UTC", crate::format::moment(&time))))
+        Some(self.checked.as_ref()?.describe(|time| format!("{} UTC", crate::format::moment(time))))
     }
 }
 
