@@ -10,7 +10,7 @@ const REQUEST_BYTES: f64 = 170.0;
 /// What replaces a batch that is in a data object, and its row in the response.
 const REFERENCE_BYTES: f64 = 135.0;
 /// Producers that wait for an object put several batches into a request. This is fitted to the benchmark.
-const REFERENCES_PER_REQUEST: f64 = 2.0;
+const REFERENCES_PER_REQUEST: f64 = 2.3;
 /// A batch in the flush jobs that the leader gives to its replicas, as measured there.
 const JOB_ENTRY_BYTES: f64 = 25.0;
 /// A batch's record in the log, apart from the batch.
