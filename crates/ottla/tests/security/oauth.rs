@@ -89,10 +89,11 @@ fn s_148_s_151_a_signed_token_logs_in_for_as_long_as_it_lasts() {
     assert!((590_000..=600_000).contains(&answer.session_lifetime_ms), "{}", answer.session_lifetime_ms);
     let metadata = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
     assert_eq!(client.call(&metadata, 12).brokers.len(), 1);
-    // A token that ends has the login end with it (S-116).
-    let (mut client, answer) = log_in(broker.address(), &issuer.token("alice", 1));
+    // The login expires with its token (S-116). Expiry times are whole seconds, so this token lasts four to five.
+    let (mut client, answer) = log_in(broker.address(), &issuer.token("alice", 5));
     assert_eq!(answer.error_code, 0);
-    sleep(Duration::from_millis(1100));
+    assert!((1..=5000).contains(&answer.session_lifetime_ms), "{}", answer.session_lifetime_ms);
+    sleep(Duration::from_millis(answer.session_lifetime_ms.unsigned_abs() + 100));
     assert!(client.try_call(&metadata, 12).is_err());
 }
 
