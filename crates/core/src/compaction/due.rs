@@ -41,7 +41,7 @@ pub struct Cleanable {
 /// looked at. `bytes` are those of all its stretches, which come in order of offset.
 ///
 /// Kafka never compacts its active segment. Here that is what is among the last `segment.bytes` of the partition and
-/// has arrived within `segment.ms`, or within `max.compaction.lag.ms` if that is shorter.
+/// has arrived within `segment.ms`, unless its timestamps are older than `max.compaction.lag.ms`.
 pub fn cleanable(
     now: Millis,
     limits: &CompactionLimits,
@@ -49,7 +49,6 @@ pub fn cleanable(
     bytes: u64,
     stretches: impl IntoIterator<Item = Stretch>,
 ) -> Option<Cleanable> {
-    let active_for = limits.segment_ms.min(limits.max_lag);
     let mut found: Option<Cleanable> = None;
     let mut before = 0;
     let mut dirty_bytes = 0;
@@ -57,8 +56,9 @@ pub fn cleanable(
     let mut expired = false;
     for stretch in stretches {
         let age = now.since(stretch.newest);
-        let is_active =
-            now.since(stretch.arrived) < active_for && bytes.saturating_sub(before) <= limits.segment_bytes;
+        // The maximum lag is a deadline for removing old values, so an estimate must not postpone it.
+        let is_recent = now.since(stretch.arrived) < limits.segment_ms && age < limits.max_lag;
+        let is_active = is_recent && bytes.saturating_sub(before) <= limits.segment_bytes;
         let is_fresh = age < limits.min_lag;
         // What was seen once is looked at again, whatever the limits have become.
         let is_open = !stretch.clean && (is_active || is_fresh);
@@ -131,6 +131,15 @@ mod tests {
         assert_eq!(to(900, &small, 100, 0), Some(59));
         let soon = CompactionLimits { max_lag: Millis(600), ..LIMITS };
         assert_eq!(to(900, &soon, 100, 0), Some(39));
+    }
+
+    #[test]
+    fn a_backfill_stays_active_unless_it_is_older_than_the_maximum_lag() {
+        let now = Millis(9000);
+        let backfill = || stretches(0, 10).into_iter().map(|stretch| Stretch { arrived: now, ..stretch });
+        assert_eq!(cleanable(now, &LIMITS, Offset(100), 1000, backfill()), None);
+        let limits = CompactionLimits { max_lag: Millis(8500), ..LIMITS };
+        assert_eq!(cleanable(now, &limits, Offset(100), 1000, backfill()).unwrap().to, Offset(59));
     }
 
     #[test]
