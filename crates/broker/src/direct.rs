@@ -1,17 +1,4 @@
-//! Topics and records for the program that embeds the broker, without a client and without authorization; and
-//! the users of the web console.
-
-mod logins;
-mod settings;
-mod subject_rights;
-mod tls;
-mod user;
-
-pub use logins::{Channel, ConsoleLogin, ConsoleLogins, Credentials};
-pub use settings::ConsoleSettings;
-pub use subject_rights::SubjectRight;
-pub use tls::ConsoleTls;
-pub use user::LocalUser;
+//! Topics and records for the program that embeds the broker, without a client and without authorization.
 
 use crate::context::{Context, random_topic_id};
 use crate::fetch::reading::{PartitionRead, PartitionRecords, ReadBounds, ReadError};

@@ -8,6 +8,7 @@
 mod api;
 mod background;
 mod cluster;
+mod console_login;
 mod context;
 mod direct;
 mod fetch;
@@ -25,13 +26,13 @@ mod work;
 
 pub use api::{LocalRequestError, answer_locally, served_versions};
 pub use cluster::{HeardAnnouncements, Membership, NodeOptions, shared_settings};
+pub use console_login::{
+    Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, LocalUser, SubjectRight,
+};
 pub use context::faults::{Fault, FaultAction, Faults};
 pub use context::findings::Diagnosis;
 pub use context::{Context, ContextOptions, Memory, Placement};
-pub use direct::{
-    Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, DirectError, LocalUser,
-    Record, SubjectRight,
-};
+pub use direct::{DirectError, Record};
 pub use host::randomness::Randomness;
 pub use limits::{LARGEST_BATCH, Limits};
 pub use observe::loggers::{AUDIT_TARGET, LogLevels, Loggers};

@@ -26,20 +26,20 @@ pub(crate) const SHIFT: usize = 64;
 /// The key of the log, whose ranges are positions. No run has this number.
 pub(crate) const LOG_KEY: u64 = u64::MAX;
 /// Ranges that are kept with up to two threads; the oldest is dropped first.
-const KEPT: usize = 4;
+const MIN_CACHED_RANGES: usize = 4;
 /// Bytes of the largest range.
-const LARGEST: u64 = 5 << 18;
+const MAX_RANGE_BYTES: u64 = 1280 << 10;
 /// Reads of fewer bytes go through the page cache: the system reads ahead for them.
-const LARGE: u64 = 128 << 10;
+const LARGE_READ_BYTES: u64 = 128 << 10;
 /// One of this many named ranges that find no free place takes that of the oldest.
 const EVICTION_INTERVAL: u32 = 64;
 /// Readers whose positions are kept, for each range that is.
 const READERS_PER_RANGE: usize = 4;
 
 /// The longest pause between two ranges, so that the log's syncs are not slowed down.
-const PAUSE: Duration = Duration::from_millis(16);
+const MAX_PAUSE: Duration = Duration::from_millis(16);
 /// After this time without a job the disk counts as undisturbed by readers.
-const QUIET: Duration = Duration::from_millis(200);
+const IDLE_TIME: Duration = Duration::from_millis(200);
 
 /// The source of ranges that are read ahead.
 #[derive(Clone)]
@@ -118,7 +118,7 @@ pub(crate) struct ReadAhead {
 impl ReadAhead {
     /// With small segments, the threshold above which a read counts as large is lower.
     pub(crate) fn new(segment_size: u64) -> ReadAhead {
-        let large = LARGE.min(segment_size / 16);
+        let large = LARGE_READ_BYTES.min(segment_size / 16);
         let (table, work, read) = Default::default();
         ReadAhead {
             access_counts: AccessCounts::new(),
@@ -168,7 +168,9 @@ impl ReadAhead {
             *other == key && (range.start.saturating_sub(self.slack)..=range.start).contains(end)
         };
         let before = table.ends.iter().position(follows);
-        before.and_then(|before| table.ends.remove(before));
+        if let Some(index) = before {
+            table.ends.remove(index);
+        }
         if table.ends.len() >= READERS_PER_RANGE * table.places() {
             table.ends.pop_front();
         }
@@ -179,7 +181,7 @@ impl ReadAhead {
         let is_ahead = |fetched: &FetchedRange| fetched.key != key || fetched.range.start > range.start;
         table.fetched.retain(|fetched| fetched.bytes.is_none() || is_ahead(fetched));
         let start = range.end / BLOCK * BLOCK;
-        let wanted = align_up(range.end - range.start + self.slack).min(LARGEST);
+        let wanted = align_up(range.end - range.start + self.slack).min(MAX_RANGE_BYTES);
         let next = start..(start + wanted).min(source.end);
         let known = table.fetched.iter().any(|fetched| fetched.key == key && fetched.range.start == start);
         if known || next.end < next.start + self.slack || !table.make_space() {
@@ -196,7 +198,7 @@ impl ReadAhead {
     pub(crate) fn request(&self, source: ReadSource, range: Range<u64>, pool: &Arc<Pool>) {
         let mut table = self.table();
         let key = source.target.key();
-        if range.end - range.start > LARGEST
+        if range.end - range.start > MAX_RANGE_BYTES
             || table.fetched.iter().any(|fetched| fetched.covers(key, &range))
         {
             return;
@@ -229,7 +231,7 @@ impl ReadAhead {
     /// The body of a thread: does the jobs until it is stopped. It pauses while the log's syncs are slow, since
     /// producers that wait for syncs have priority over lagging consumers.
     pub(crate) fn run(&self, pool: &Arc<Pool>, syncs: &Histogram) {
-        *self.pace.lock() = Some((IoBackoff::new(syncs.view(), PAUSE), Instant::now()));
+        *self.pace.lock() = Some((IoBackoff::new(syncs.view(), MAX_PAUSE), Instant::now()));
         loop {
             let mut table = self.table();
             while table.jobs.is_empty() && !table.stop {
@@ -241,7 +243,7 @@ impl ReadAhead {
             drop(table);
             // Threads pause one after the other, so that more of them do not read more from a disk that is slow.
             if let Some((backoff, last)) = &mut *self.pace.lock() {
-                if last.elapsed() > QUIET {
+                if last.elapsed() > IDLE_TIME {
                     backoff.begin(syncs.view());
                 }
                 std::thread::sleep(backoff.pause(syncs.view()));
@@ -288,7 +290,7 @@ impl ReadAhead {
 
 impl FetchTable {
     fn places(&self) -> usize {
-        KEPT.max(2 * self.threads)
+        MIN_CACHED_RANGES.max(2 * self.threads)
     }
 
     /// Drops the oldest range if there are too many; false if all are still being read, or the thread has ended.
@@ -382,7 +384,7 @@ mod tests {
             assert!(ahead.add_job(source(key, &file), &(MIB..2 * MIB)));
             ahead.read_next(&pool);
         }
-        assert_eq!(ahead.table().fetched.len(), KEPT);
+        assert_eq!(ahead.table().fetched.len(), MIN_CACHED_RANGES);
         ahead.add_job(source(99, &file), &(5 * MIB..6 * MIB));
         assert!(!ahead.add_job(source(99, &file), &(6 * MIB..8 * MIB - 9)));
         ahead.stop();

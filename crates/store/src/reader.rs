@@ -1,15 +1,15 @@
 //! Reads batch bytes: from recent groups in memory, else from ranges that were read ahead, else from the store.
 
 mod backlog;
+mod status;
 
 use crate::log_core::LogCore;
 use crate::medium::ReadMode;
 use crate::read_ahead::{LOG_KEY, ReadSource, ReadTarget};
 use crate::recent::MemoryReservation;
-use crate::remote::{CopyBacklog, DataObjects, Noticeboard, WriteWaiter};
+use crate::remote::{DataObjects, Noticeboard, WriteWaiter};
 use crate::runs::Runs;
 use crate::space_reserve::ReserveLoan;
-use crate::stats::LogStats;
 use bytes::{Bytes, BytesMut};
 use ottla_disk_format::{BLOCK, align_up};
 use ottla_types::LogPosition;
@@ -19,14 +19,14 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// The largest gap between two ranges that one access reads, in bytes.
-const MOST_GAP: u64 = 32 << 10;
+const MAX_GAP_BYTES: u64 = 32 << 10;
 /// The largest access for several ranges, in bytes.
-const MOST_SPAN: u64 = 5 << 18;
+const MAX_SPAN_BYTES: u64 = 1280 << 10;
 /// Reads of fewer bytes are copied out of their buffer: half of the smallest one.
-const COPIED: usize = 32 << 10;
+const COPY_THRESHOLD_BYTES: usize = 32 << 10;
 
 /// A scan of a disk reads at most this many bytes at a time.
-const SCAN_PIECE: u64 = 1 << 20;
+const SCAN_PIECE_BYTES: u64 = 1 << 20;
 
 /// What one access reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -113,42 +113,9 @@ impl LogReader {
         LogPosition(self.core.lock().end())
     }
 
-    /// Bytes that can still be written to the medium, as far as known. Asks the system.
-    pub fn free_space(&self) -> io::Result<u64> {
-        // Space that a reserve has lent is not free for others.
-        let lent = || self.core.reserves().map_or(0, |reserves| reserves.lent_bytes());
-        let lent_before = lent();
-        Ok(self.core.store.free_space()?.saturating_sub(lent_before.max(lent())))
-    }
-
-    /// The bytes that [`LogReader::borrow_reserve`] would free.
-    pub fn reserve_bytes(&self) -> u64 {
-        self.core.reserves().map_or(0, |reserves| reserves.flush.held_bytes())
-    }
-
     /// On a full disk, frees the space of [`crate::Log::reserve_for_flush`] until the loan is dropped. Blocks.
     pub fn borrow_reserve(&self) -> Option<ReserveLoan> {
         self.core.borrow(&self.core.reserves()?.flush)
-    }
-
-    /// Bytes that fit on the medium, used or not, if that is known. Asks the system.
-    pub fn capacity(&self) -> io::Result<Option<u64>> {
-        self.core.store.capacity()
-    }
-
-    /// The random number that identifies the data folder. It is never sent to clients.
-    pub fn log_id(&self) -> u64 {
-        self.core.identity.log_id
-    }
-
-    /// Whether the log has ended because another node took over its bucket (C-15).
-    pub fn is_deposed(&self) -> bool {
-        self.core.slot_store().is_some_and(|store| store.epoch.is_deposed())
-    }
-
-    /// Whether no other node can have led up to this moment (C-16). Always true without a bucket.
-    pub fn holds_lease(&self) -> bool {
-        self.core.slot_store().is_none_or(|store| store.holds_lease())
     }
 
     /// Call this with a command whose client can send no more until it is durable. On a bucket, its records then do
@@ -159,16 +126,6 @@ impl LogReader {
         }
     }
 
-    /// The requests to the bucket by their class; none without a bucket.
-    pub fn bucket_requests(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
-    }
-
-    /// The requests that the bucket has throttled; none without a bucket.
-    pub fn throttled_requests(&self) -> Option<u64> {
-        Some(self.core.remote.as_ref()?.epoch().client.bucket.properties().throttled_requests)
-    }
-
     /// The next slots of this leader from a position on; none without a bucket. With a WAL, content is always wanted.
     pub fn slots_from(&self, position: LogPosition, wants_content: bool) -> Vec<crate::remote::NextSlot> {
         let unread = position.0..self.core.durable();
@@ -177,49 +134,9 @@ impl LogReader {
             .map_or_else(Vec::new, |store| store.epoch.slots_from(unread, &self.core.recent, wants_content))
     }
 
-    /// The number of slots that this leader has written; none unless each of them costs a reader a request.
-    pub fn written_slots(&self) -> Option<u64> {
-        self.core.slot_store()?.written_slots()
-    }
-
-    /// The durable bytes of the log that its archive lacks; none without an archive.
-    pub fn archive_lag(&self) -> Option<u64> {
-        self.core.archive().map(|archive| self.core.durable().saturating_sub(archive.end()))
-    }
-
-    /// The durable bytes of the log that only the WAL has; none unless this node leads one.
-    pub fn wal_lag(&self) -> Option<u64> {
-        self.core.bundler().map(|bundler| self.core.durable().saturating_sub(bundler.end()))
-    }
-
-    /// None unless this node leads a WAL, and a working bucket cannot keep up with one upload at a time.
-    pub fn wal_backlog(&self) -> Option<CopyBacklog> {
-        self.core.bundler()?.backlog()
-    }
-
-    /// The released objects that the bucket has not deleted when asked to; none without a bucket.
-    pub fn undeleted_objects(&self) -> Option<u64> {
-        Some(self.core.remote.as_ref()?.epoch().deletions.failed_count())
-    }
-
     /// None unless the log is in a bucket.
     pub fn noticeboard(&self) -> Option<Noticeboard> {
         Some(Noticeboard::new(self.core.slot_store()?.epoch.client.clone()))
-    }
-
-    /// The epoch in which this node began to lead or to follow the log in a bucket.
-    pub fn first_epoch(&self) -> Option<u32> {
-        Some(self.core.slot_store()?.epoch.first.claim.epoch)
-    }
-
-    /// For how long the oldest write has waited for the WAL; none unless this node leads one.
-    pub fn wal_stall(&self) -> Option<std::time::Duration> {
-        self.core.bundler().and(self.core.slot_store()).map(|store| store.stall())
-    }
-
-    /// Figures since the log was opened.
-    pub fn stats(&self) -> &LogStats {
-        &self.core.stats
     }
 
     /// The `len` bytes from `position` on, if they are in memory. Never blocks.
@@ -285,7 +202,7 @@ impl LogReader {
     /// How many of these batches, from the first on, take one round of accesses: one range of the log, and as many data
     /// objects as are read in parallel. The first batch always counts.
     pub fn first_round(&self, batches: &[&StoredBatch]) -> usize {
-        let most_objects = self.core.slot_store().map_or(1, |store| store.epoch.client.parallelism.max(1));
+        let max_objects = self.core.slot_store().map_or(1, |store| store.epoch.client.parallelism.max(1));
         let mut span: Option<Range<u64>> = None;
         let mut objects = 0;
         let mut last_object = None;
@@ -297,7 +214,7 @@ impl LogReader {
             }
             BatchPlace::Object { address, .. } => {
                 objects += usize::from(last_object.replace(address.object()) != Some(address.object()));
-                objects <= most_objects
+                objects <= max_objects
             }
             BatchPlace::Marker(_) => true,
         };
@@ -322,8 +239,11 @@ impl LogReader {
         for range in ranges {
             let mut at = range.start.0;
             while at < range.end.0 {
-                let limit =
-                    range.end.0.min(self.core.store.segment_end(at)).min(at / BLOCK * BLOCK + SCAN_PIECE);
+                let limit = range
+                    .end
+                    .0
+                    .min(self.core.store.segment_end(at))
+                    .min(at / BLOCK * BLOCK + SCAN_PIECE_BYTES);
                 show(LogPosition(at), &self.read_in_blocks(&(at..limit))?)?;
                 at = limit;
             }
@@ -419,7 +339,7 @@ impl LogReader {
         buffer.resize_for_read(len);
         self.core.store.read(position, buffer.as_mut(), mode)?;
         // A few bytes must not hold a large buffer in memory.
-        if len < COPIED {
+        if len < COPY_THRESHOLD_BYTES {
             return Ok(Bytes::copy_from_slice(buffer.as_ref()));
         }
         Ok(Bytes::from_owner(buffer))
@@ -441,9 +361,9 @@ fn near(segment_of: impl Fn(u64) -> u64, ranges: &[(LogPosition, usize)]) -> &[(
 fn extend(span: &mut Range<u64>, range: Range<u64>, segment_of: impl Fn(u64) -> u64) -> bool {
     let gap = range.start.checked_sub(span.end);
     span.end = range.end;
-    gap.is_some_and(|gap| gap <= MOST_GAP)
+    gap.is_some_and(|gap| gap <= MAX_GAP_BYTES)
         && segment_of(range.start) == segment_of(span.start)
-        && span.end - span.start <= MOST_SPAN
+        && span.end - span.start <= MAX_SPAN_BYTES
 }
 
 /// Cuts ranges out of `bytes`, which begin at position `start`. Ranges that are less than half of the bytes are copied,
@@ -478,7 +398,7 @@ mod tests {
         let geometry = ottla_disk_format::Geometry::new(1 << 20).unwrap();
         let count = |ranges: &[_]| near(|position| geometry.segment_of(position), ranges).len();
         assert_eq!(count(&[at(5000, 100)]), 1);
-        assert_eq!(count(&[at(5000, 100), at(5100, 50), at(5000 + MOST_GAP, 9), at(90_000, 1)]), 3);
+        assert_eq!(count(&[at(5000, 100), at(5100, 50), at(5000 + MAX_GAP_BYTES, 9), at(90_000, 1)]), 3);
         assert_eq!(count(&[at(5000, 100), at(4000, 50)]), 1, "behind each other");
         let end = geometry.end_of(geometry.segment_of(5000));
         assert_eq!(count(&[at(end - 100, 50), at(end + 4096, 50)]), 1, "another segment");

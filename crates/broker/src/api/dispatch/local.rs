@@ -2,7 +2,7 @@
 //! a connection: the same checks, the same authorizer, and a response only when its effects are durable.
 
 use super::{ApiRow, Call, LARGE_REQUEST, PREFIX};
-use crate::direct::LocalUser;
+use crate::console_login::LocalUser;
 use crate::net::Reply;
 use crate::work::AnswerCharge;
 use bytes::Bytes;

@@ -1,0 +1,91 @@
+//! The status of a log: its free space, its leadership, and how far its copies are behind.
+
+use super::LogReader;
+use crate::remote::CopyBacklog;
+use crate::stats::LogStats;
+use std::io;
+
+impl LogReader {
+    /// Bytes that can still be written to the medium, as far as known. Makes a system call.
+    pub fn free_space(&self) -> io::Result<u64> {
+        // Space that a reserve has lent is not free for others.
+        let lent = || self.core.reserves().map_or(0, |reserves| reserves.lent_bytes());
+        let lent_before = lent();
+        Ok(self.core.store.free_space()?.saturating_sub(lent_before.max(lent())))
+    }
+
+    /// The bytes that [`LogReader::borrow_reserve`] would free.
+    pub fn reserve_bytes(&self) -> u64 {
+        self.core.reserves().map_or(0, |reserves| reserves.flush.held_bytes())
+    }
+
+    /// Bytes that fit on the medium, used or not, if that is known. Makes a system call.
+    pub fn capacity(&self) -> io::Result<Option<u64>> {
+        self.core.store.capacity()
+    }
+
+    /// The random number that identifies the data directory. It is never sent to clients.
+    pub fn log_id(&self) -> u64 {
+        self.core.identity.log_id
+    }
+
+    /// Whether the log has ended because another node took over its bucket (C-15).
+    pub fn is_deposed(&self) -> bool {
+        self.core.slot_store().is_some_and(|store| store.epoch.is_deposed())
+    }
+
+    /// Whether no other node can have led up to this moment (C-16). Always true without a bucket.
+    pub fn holds_lease(&self) -> bool {
+        self.core.slot_store().is_none_or(|store| store.holds_lease())
+    }
+
+    /// The requests to the bucket by their class; none without a bucket.
+    pub fn bucket_requests(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
+    }
+
+    /// The requests that the bucket has throttled; none without a bucket.
+    pub fn throttled_requests(&self) -> Option<u64> {
+        Some(self.core.remote.as_ref()?.epoch().client.bucket.properties().throttled_requests)
+    }
+
+    /// The number of slots that this leader has written; none unless each of them costs a reader a request.
+    pub fn written_slots(&self) -> Option<u64> {
+        self.core.slot_store()?.written_slots()
+    }
+
+    /// The durable bytes of the log that its archive lacks; none without an archive.
+    pub fn archive_lag(&self) -> Option<u64> {
+        self.core.archive().map(|archive| self.core.durable().saturating_sub(archive.end()))
+    }
+
+    /// The durable bytes of the log that only the WAL has; none unless this node leads one.
+    pub fn wal_lag(&self) -> Option<u64> {
+        self.core.bundler().map(|bundler| self.core.durable().saturating_sub(bundler.end()))
+    }
+
+    /// None unless this node leads a WAL, and a working bucket cannot keep up with one upload at a time.
+    pub fn wal_backlog(&self) -> Option<CopyBacklog> {
+        self.core.bundler()?.backlog()
+    }
+
+    /// The released objects that the bucket has not deleted when asked to; none without a bucket.
+    pub fn undeleted_objects(&self) -> Option<u64> {
+        Some(self.core.remote.as_ref()?.epoch().deletions.failed_count())
+    }
+
+    /// The epoch in which this node began to lead or to follow the log in a bucket.
+    pub fn first_epoch(&self) -> Option<u32> {
+        Some(self.core.slot_store()?.epoch.first.claim.epoch)
+    }
+
+    /// For how long the oldest write has waited for the WAL; none unless this node leads one.
+    pub fn wal_stall(&self) -> Option<std::time::Duration> {
+        self.core.bundler().and(self.core.slot_store()).map(|store| store.stall())
+    }
+
+    /// Statistics since the log was opened.
+    pub fn stats(&self) -> &LogStats {
+        &self.core.stats
+    }
+}
