@@ -121,7 +121,7 @@ await check("quotas, the configuration of a group and a log level are changed", 
   await follow(page, "Edit");
   await fill(page, { limit: "5MiB" });
   await follow(page, "Review", "Set quota");
-  await page.click("tbody tr:last-child a.bad");
+  await Promise.all([page.waitForEvent("load"), page.click("tbody tr:last-child a.bad")]);
   await follow(page, "Delete quota");
   assert.deepEqual(await rows(page), [`${HOSTILE} default – producer_byte_rate 5.0 MiB/s Edit Delete`]);
 

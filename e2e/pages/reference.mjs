@@ -39,7 +39,7 @@ await check("the keyboard walks over the bytes", {}, async (page) => {
 
 await check("the version switch leads to the other versions", {}, async (page) => {
   await page.goto(V5);
-  await page.click("nav.versions >> text=v2");
+  await Promise.all([page.waitForEvent("load"), page.click("nav.versions >> text=v2")]);
   assert.match(page.url(), /v2\.html$/);
   assert.match(await page.locator("main").innerText(), /request header v1/);
 });
@@ -94,7 +94,7 @@ await check("a narrow screen does not scroll sideways", { viewport: { width: 390
 await check("the paste box takes a frame apart", {}, async (page) => {
   await page.goto(`${broker}/decode`);
   await page.fill("textarea", "0000001800190004000000000000 00 01 0000000000000000 0000 01 00");
-  await page.click("form.paste button");
+  await Promise.all([page.waitForEvent("load"), page.click("form.paste button")]);
   assert.match(await page.locator("h2").first().innerText(), /AddOffsetsToTxn v4/);
   await page.hover("#f0n2 td.label");
   assert.equal(await lit(page, ".grid a"), 4);
@@ -108,15 +108,15 @@ await check("a capture file dropped on the paste box is taken apart", {}, async 
     data.items.add(new File([new Uint8Array(bytes)], "kcat.pcap"));
     return data;
   }, [...capture]);
-  await Promise.all([page.waitForURL(/decode/), page.dispatchEvent("form.paste", "drop", { dataTransfer: data })]);
+  await Promise.all([page.waitForEvent("load"), page.dispatchEvent("form.paste", "drop", { dataTransfer: data })]);
   await page.waitForSelector("h2");
   assert.match(await page.locator("main").innerText(), /MetadataResponse/);
 });
 
 await check("an example is decoded, and its link shows it again", {}, async (page) => {
   await page.goto(`${broker}/decode`);
-  await page.click("text=EndTxn");
-  await page.click("text=Link to this result");
+  await Promise.all([page.waitForEvent("load"), page.click("text=EndTxn")]);
+  await Promise.all([page.waitForEvent("load"), page.click("text=Link to this result")]);
   assert.match(await page.locator("h2").nth(1).innerText(), /EndTxn/);
 });
 
