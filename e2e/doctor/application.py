@@ -24,6 +24,8 @@ class Application:
 
     def start_consumer(self, auto_commit="false"):
         settings = [f"group.id={self.name}", f"enable.auto.commit={auto_commit}", "auto.offset.reset=earliest"]
+        # Auto-commit happens only on close. A timer that fired just before a transaction would rightly get only a note.
+        settings += ["auto.commit.interval.ms=600000"] if auto_commit == "true" else []
         self.call("consumer", self.name, self.input, f"bootstrap.servers={self.bootstrap}", "isolation.level=read_committed", *settings)
 
     def start_producer(self, *settings, suffix=""):
