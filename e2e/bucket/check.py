@@ -200,7 +200,8 @@ def level(world):
         wait_until(lambda: sum(node.is_replica() for node in nodes) == 2, "two replicas have joined")
         topic.produce(node, 1, LARGE_RECORD_BYTES)
         assert node.metric("ottla_uploaded_bytes_total") == 0
-    assert json.loads(world.ottla(command)) == {"level": 1, "highest": 6}
+    [highest] = json.loads(world.ottla("config ottla.cluster.level.max -o json"))
+    assert json.loads(world.ottla(command)) == {"level": 1, "highest": int(highest["value"])}
     world.ottla(f"{command} 2")
     wait_until(lambda: json.loads(world.ottla(command))["level"] == 2, "the level is raised")
 

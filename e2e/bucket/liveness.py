@@ -56,14 +56,14 @@ def start_under_load(world):
 
 
 def http_during_outage(world):
-    """A replica without its bucket is alive, is not ready, and has metrics. It joins again afterwards."""
+    """While no node reaches the bucket, a replica keeps its role, is not ready, and reports a fault."""
     _, replica = start_cluster(world, BUCKET, count=2)
     world.proxy.is_down = True
-    wait_until(lambda: "cannot rejoin the cluster" in replica.log.read_text(), "the replica has ended", 120)
+    wait_until(lambda: replica.metric("ottla_node_fault") == 1 and status(replica, "/ready") == 503, "the replica reports the fault", 120)
     for _ in range(10):
         assert [status(replica, path) for path in ["/health", "/ready", "/metrics"]] == [200, 503, 200]
         time.sleep(0.3)
-    assert replica.metric("kafka_brokers") == 0
+    assert replica.is_replica()
     world.proxy.is_down = False
     wait_until(lambda: status(replica, "/ready") == 200, "the node is ready again")
 
