@@ -12,7 +12,7 @@ use crate::transactor::finish;
 use crate::txn::{Batches, Producer};
 use crate::world::{World, count};
 use ottla_checker::{Kind, Outcome};
-use ottla_wire::messages::MetadataRequest;
+use ottla_wire::messages::{CreateTopicsRequest, MetadataRequest};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -57,8 +57,12 @@ impl Probes {
 
 impl Probe {
     async fn until_served(&mut self) {
-        let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
-        while self.client.ask(&request, 12, Care::Late, 2 * BOUND).await.is_err() {
+        // A replica forwards the first request to the leader, and answers the second one itself after a read index.
+        let forwarded = CreateTopicsRequest::default();
+        let local = MetadataRequest { topics: None, ..Default::default() };
+        while self.client.ask(&forwarded, 7, Care::Late, 2 * BOUND).await.is_err()
+            || self.client.ask(&local, 12, Care::Late, 2 * BOUND).await.is_err()
+        {
             sleep(ms(200)).await;
         }
         let offset = loop {
