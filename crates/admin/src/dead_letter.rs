@@ -2,7 +2,7 @@
 
 const SHARE_GROUP: &str = "__dlq.errors.";
 const SPRING: &str = "kafka_dlt-";
-/// The prefix of each convention's headers, and those that can describe the error, the most useful one first.
+/// Each convention's header prefix, and the headers that can describe the error, most useful first.
 const CONVENTIONS: [(&str, &[&str]); 4] = [
     (SHARE_GROUP, &["message"]),
     ("__connect.errors.", &["exception.message", "exception.class.name"]),
@@ -27,7 +27,7 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// `header` gives the value of the last header with a name. None if the record is not a dead letter.
+    /// `header` returns the value of the last header with a given name. `None` if the record is not a dead letter.
     pub fn of<'a>(header: impl Fn(&str) -> Option<&'a [u8]>) -> Option<Origin> {
         CONVENTIONS.into_iter().find_map(|(prefix, error_headers)| {
             let infix = if prefix == SPRING { "original-" } else { "" };

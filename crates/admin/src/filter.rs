@@ -1,6 +1,6 @@
 //! The filter language for records that are JSON, such as `total>=100 and customer.country=CZ`.
 //!
-//! A filter that is not understood is an error. It must never look like one that no record matches.
+//! A filter that cannot be parsed is an error. It must never look like a valid filter with no matches.
 
 mod number;
 mod syntax;
@@ -38,7 +38,7 @@ enum Operator {
 
 #[derive(Clone, Debug)]
 struct Operand {
-    /// What a field that is a string is compared with.
+    /// The text that string fields are compared with.
     text: String,
     /// None unless it is a number without quotes.
     number: Option<ExactNumber>,
@@ -86,7 +86,7 @@ impl FieldPath {
 }
 
 impl Filter {
-    /// Reads `PATH=VALUE` without any other syntax: dots separate the path, and all after the first `=` is the value.
+    /// Parses `PATH=VALUE` with no other syntax: dots split the path, and everything after the first `=` is the value.
     pub fn literal(text: &str) -> Option<Filter> {
         let (path, value) = text.split_once('=').filter(|(path, _)| !path.is_empty())?;
         let path = FieldPath { text: path.to_owned(), steps: path.split('.').map(str::to_owned).collect() };
@@ -102,8 +102,8 @@ impl Filter {
         self.alternatives.iter().flatten().map(|condition| &condition.path)
     }
 
-    /// Whether a record matches. `views` are forms of its JSON, and the first that has a field decides about it. A
-    /// record without the field meets no condition on it.
+    /// Whether a record matches. `views` are alternative JSON representations of the record, and each field is taken
+    /// from the first view that has it. A condition on a missing field is never met.
     pub fn matches(&self, views: &[&[u8]]) -> bool {
         let documents = documents(views);
         let is_met = |condition: &Condition| {
@@ -117,7 +117,7 @@ impl Filter {
         self.fields().map(|path| path.text.as_str())
     }
 
-    /// Those of [`Filter::paths`] that a record has. A path that no record has is probably mistyped.
+    /// The subset of [`Filter::paths`] that a record has. A path that no record has is probably mistyped.
     pub fn paths_in(&self, views: &[&[u8]]) -> Vec<&str> {
         let documents = documents(views);
         let present =
@@ -126,7 +126,7 @@ impl Filter {
     }
 }
 
-/// They stay text, because parsing would round large numbers.
+/// The documents are kept as raw text, because parsing would round large numbers.
 fn documents<'a>(views: &[&'a [u8]]) -> Vec<&'a RawValue> {
     views.iter().filter_map(|view| serde_json::from_slice(view).ok()).collect()
 }
@@ -165,7 +165,7 @@ impl Operand {
         }
     }
 
-    /// How a field compares with it. A decimal is shown as a string, so a string can count as a number.
+    /// Compares a field with this operand. Decimals are rendered as strings, so a string can count as a number.
     fn order_of(&self, field: &str) -> Option<Ordering> {
         let text = serde_json::from_str::<String>(field).ok();
         match &self.number {

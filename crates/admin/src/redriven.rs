@@ -1,7 +1,7 @@
 //! Remembers which dead letters were sent back, so that a second redrive skips them.
 //!
-//! The offsets are the metadata of a consumer group's committed offset. So the console and the command share them, they
-//! survive a restart, and they end with their topic.
+//! The offsets are stored in the metadata of a consumer group's committed offset. That way, the console and the command
+//! share them, they survive a restart, and they are deleted with their topic.
 
 use ottla_wire::messages::OffsetCommitRequest;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -22,13 +22,13 @@ pub fn group_of(topic: &str) -> String {
 /// The redriven offsets of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RedrivenOffsets {
-    /// The end of each range by its start. No two of them touch.
+    /// Maps the start of each range to its end. Ranges are never adjacent or overlapping.
     ranges: BTreeMap<i64, i64>,
     is_inexact: bool,
 }
 
 impl RedrivenOffsets {
-    /// Any other metadata counts as an empty list.
+    /// Metadata in any other format is treated as an empty list.
     pub fn parse(metadata: &str) -> RedrivenOffsets {
         let mut offsets = RedrivenOffsets::default();
         for word in metadata.strip_prefix(PREFIX).unwrap_or_default().split(' ') {
@@ -92,7 +92,7 @@ impl RedrivenOffsets {
         words.join(" ")
     }
 
-    /// The request that stores them. It names the topic, and does not have its id.
+    /// The request that stores these offsets. It identifies the topic by name only, without its id.
     pub fn commit(&self, topic: &str, partition_index: i32) -> OffsetCommitRequest {
         let partitions = vec![OffsetCommitRequestPartition {
             partition_index,

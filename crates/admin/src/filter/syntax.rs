@@ -17,7 +17,7 @@ const MAX_STEPS: usize = 128;
 const FORM: &str =
     "use PATH=VALUE, or compare with !=, <, <=, > or >=, as in customer.country=CZ or items[0].count>2";
 
-/// The longer spellings come first.
+/// The first match wins, so longer operators come before their prefixes.
 const OPERATORS: [(&str, Operator); 8] = [
     ("==", Operator::Equal),
     ("!=", Operator::NotEqual),
@@ -43,7 +43,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Vec<Condition>>, String> {
     Ok(alternatives)
 }
 
-/// The positions of the characters that are not within quotes. An apostrophe within a word is no quote.
+/// The positions of the characters outside quotes. An apostrophe within a word does not open a quote.
 fn outside_quotes(text: &str) -> impl Iterator<Item = usize> {
     let mut quote = None;
     let mut is_escaped = false;
@@ -61,7 +61,8 @@ fn outside_quotes(text: &str) -> impl Iterator<Item = usize> {
     })
 }
 
-/// The word separates only if a condition or nothing follows it, so that `genre=rock and roll` needs no quotes.
+/// Splits at `symbol` or `word`. The word only counts as a separator if it precedes a condition or ends the text, so
+/// that `genre=rock and roll` needs no quotes.
 fn split<'a>(text: &'a str, symbol: &str, word: &str) -> Vec<&'a str> {
     let mut parts = Vec::new();
     let mut start = 0;
@@ -151,7 +152,7 @@ fn path(text: &str) -> Option<Vec<String>> {
     None
 }
 
-/// A position or a quoted name, and what follows its `]`.
+/// Parses an array index or a quoted name, and returns it along with the text after the `]`.
 fn bracketed_step(text: &str) -> Option<(String, &str)> {
     let end = outside_quotes(text).find(|index| text[*index..].starts_with(']'))?;
     let inside = text[..end].trim();
