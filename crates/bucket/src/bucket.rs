@@ -11,9 +11,9 @@ use std::time::SystemTime;
 pub trait Bucket: std::fmt::Debug + Send + Sync {
     /// The bucket and the prefix, for messages.
     fn url(&self) -> &str;
-    /// Creates an object unless the key has one (C-01).
+    /// Creates an object unless the key already exists (C-01).
     fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation>;
-    /// As [`Bucket::create`], but may duplicate a slow request. The object that exists may then be the caller's own.
+    /// Like [`Bucket::create`], but may duplicate a slow request, so an existing object may be the caller's own.
     fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
         self.create(key, bytes)
     }
@@ -25,7 +25,7 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     fn size(&self, key: &str) -> io::Result<Option<u64>> {
         Ok(self.get(key, None)?.map(|bytes| bytes.len() as u64))
     }
-    /// Many calls of [`Bucket::get`] in one request. None if the store has no such request.
+    /// Batches several [`Bucket::get`] calls into one request. `None` if the store does not support that.
     fn get_at_once(&self, _reads: &[ObjectRead]) -> io::Result<Option<Vec<Option<Bytes>>>> {
         Ok(None)
     }
@@ -50,7 +50,7 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     }
     /// What the responses so far have shown about the store.
     fn properties(&self) -> Properties;
-    /// Whether the slots of the log lie in a second, fast store.
+    /// Whether the log's slots are kept in a second, fast store.
     fn has_wal(&self) -> bool {
         false
     }
@@ -58,7 +58,7 @@ pub trait Bucket: std::fmt::Debug + Send + Sync {
     fn has_database(&self) -> bool {
         false
     }
-    /// Tells of an object that another node has seen to be durable. A database that lacks it accepts no create (C-41).
+    /// Records that another node has seen this object as durable. If a database lacks it, all creates fail (C-41).
     fn note_durable(&self, _object: Object) {}
 }
 
@@ -93,7 +93,7 @@ pub trait Upload: Send + Sync {
 pub enum Creation {
     /// HTTP 200.
     Created,
-    /// HTTP 304, 409 or 412. After 409 the key may still be free, so only a read decides (C-04).
+    /// HTTP 304, 409 or 412. After a 409 the key may still be free, so only a read can tell (C-04).
     Exists,
 }
 
@@ -135,10 +135,10 @@ pub struct Properties {
     pub locks_objects: bool,
     /// Deleted objects remain as versions.
     pub keeps_versions: bool,
-    /// The region of the bucket, if the store has named it in a refusal.
+    /// The bucket's region, if the store has reported it in an error response.
     pub region: Option<String>,
     /// The number of requests by the class in which S3 bills them: `put`, `get`, `list` and `delete`.
     pub requests: std::collections::BTreeMap<&'static str, u64>,
-    /// The number of responses that asked for fewer requests: those with the status 429 or 503.
+    /// The number of throttling responses (HTTP 429 or 503).
     pub throttled_requests: u64,
 }

@@ -10,15 +10,15 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a request is repeated.
+/// How long a request is retried.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
-/// Some stores accept one write a second to a key (C-05).
+/// Some stores accept only one write per second to a key (C-05).
 const MAX_PAUSE: Duration = Duration::from_millis(1100);
-/// After a failover, the leader must write again before a replica takes it for silent.
+/// After a database failover, the leader must write again before a replica considers it unresponsive.
 const MAX_PAUSE_WITH_DATABASE: Duration = Duration::from_millis(250);
 
-/// A bucket, with requests that are repeated for ten seconds.
+/// Wraps a bucket and retries failed requests for ten seconds.
 #[derive(Clone, Debug)]
 pub struct Client {
     /// Makes single attempts.
@@ -35,7 +35,7 @@ impl Client {
         Client { bucket, clock: Arc::new(SystemClock), parallelism: 32 }
     }
 
-    /// The pauses between attempts that begin now.
+    /// Starts the backoff for a new series of attempts.
     pub fn backoff(&self) -> Backoff<'_> {
         let max_pause = if self.bucket.has_database() { MAX_PAUSE_WITH_DATABASE } else { MAX_PAUSE };
         Backoff {
@@ -57,7 +57,7 @@ impl Client {
         }
     }
 
-    /// As [`Client::retry`], but an error that the configuration causes is returned at once.
+    /// Like [`Client::retry`], but returns configuration errors immediately.
     pub fn retry_transient<T>(&self, attempt: impl Fn(&dyn Bucket) -> io::Result<T>) -> io::Result<T> {
         self.retry(|bucket| match attempt(bucket) {
             Err(error) if !is_refusal(&error) => Err(error),
@@ -100,7 +100,7 @@ impl Client {
         }
     }
 
-    /// As [`Bucket::list`], sorted by key (C-35). Each page is repeated on its own.
+    /// Like [`Bucket::list`], but sorted by key (C-35). Each page is retried separately.
     pub fn list(&self, folder: &str, after: &str) -> io::Result<Vec<Object>> {
         let mut listing = PagedListing::new(folder, after);
         loop {
@@ -110,14 +110,14 @@ impl Client {
         }
     }
 
-    /// Requests the next page, and returns all objects after the last one. After an error, the listing can continue.
+    /// Requests the next page. After the last page, returns all objects. The listing can be resumed after an error.
     pub fn advance(&self, listing: &mut PagedListing) -> io::Result<Option<Vec<Object>>> {
         let PagedListing { folder, after, token, .. } = &*listing;
         let page = self.retry(|bucket| bucket.list_page(folder, after, token.as_deref()))?;
         Ok(listing.add(page))
     }
 
-    /// As [`Bucket::delete_each`]. Only the keys that have failed are repeated, and a refusal is not repeated at all.
+    /// Like [`Bucket::delete_each`], but retries the keys that failed. Configuration errors are not retried.
     pub fn delete_each(&self, mut keys: Vec<String>) -> Option<Undeleted> {
         let mut backoff = self.backoff();
         loop {
@@ -181,7 +181,7 @@ pub struct Backoff<'a> {
 }
 
 impl Backoff<'_> {
-    /// Whether the first attempt began ten seconds ago, and at least one more was made.
+    /// Whether ten seconds have passed since the first attempt, with at least one retry.
     pub fn has_timed_out(&self) -> bool {
         self.pause > FIRST_PAUSE && self.clock.now() >= self.deadline
     }

@@ -3,13 +3,13 @@
 use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, SystemTime};
 
-/// A steady clock that a simulation can replace.
+/// A monotonic clock that a simulation can replace.
 pub trait Clock: std::fmt::Debug + Send + Sync {
     /// The time since an arbitrary moment. It includes the time during which the machine was suspended (C-16).
     fn now(&self) -> Duration;
     /// Blocks the calling thread.
     fn sleep(&self, span: Duration);
-    /// The pause before a retry: at least `span`. Chance keeps writers that failed together from retrying together.
+    /// The pause before a retry: at least `span`. Jitter keeps writers that failed together from retrying together.
     fn with_jitter(&self, span: Duration) -> Duration {
         span
     }

@@ -34,18 +34,18 @@ use std::time::Duration;
 use tokio::runtime::Runtime;
 use upload::CloudUpload;
 
-/// Latency, and not bandwidth, decides how long a request with up to this many bytes takes.
+/// Up to this body size, a request's duration is dominated by latency rather than bandwidth.
 const SMALL_BODY_BYTES: u64 = 1 << 20;
-/// Reads are frequent and large writes take bandwidth, so they are duplicated later than the write of a small slot.
+/// Reads are frequent and large writes use bandwidth, so both are hedged later than writes of small slots.
 const MIN_COSTLY_HEDGE_DELAY: Duration = Duration::from_millis(500);
 
-/// The objects below `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`. It sends no request.
+/// Opens `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`, without sending a request.
 ///
 /// Credentials come from the `AWS_…`, `GOOGLE_…` or `AZURE_…` variables, or else from the identity of the machine.
 /// `endpoint` overrides the one that those variables name.
 ///
 /// # Errors
-/// An address or a variable has the wrong form, or the system refuses threads.
+/// An address or an environment variable is malformed, or threads cannot be spawned.
 pub fn open(url: &str, endpoint: Option<&str>) -> io::Result<Arc<dyn Bucket>> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     // The program may have chosen a provider already.
@@ -199,7 +199,8 @@ impl Bucket for CloudBucket {
     }
 }
 
-/// The part of a read that is hedged. A large body is not, because its duration says little about a lost response.
+/// The result of the hedged part of a read. Downloading a large body is not hedged, because its duration says little
+/// about whether the response was lost.
 enum BegunRead {
     Finished(Option<Bytes>),
     Large(Box<GetResult>),
@@ -222,7 +223,8 @@ async fn read_body(found: GetResult) -> Result<Bytes, Error> {
     with_timeout(found.range.end - found.range.start, found.bytes()).await
 }
 
-/// A conflict is an error here. It may be with another attempt of a hedged request, which must continue.
+/// Returns a conflict as an error: it may be caused by another attempt of the same hedged request, and that attempt
+/// must keep running.
 fn create(store: Arc<dyn Store>, path: Path, bytes: Bytes) -> Request<Creation, Error> {
     Box::pin(async move {
         match with_timeout(bytes.len() as u64, store.put_opts(&path, bytes.into(), PutMode::Create.into()))

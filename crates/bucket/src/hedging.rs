@@ -8,7 +8,7 @@ use tokio::time::{Instant, timeout};
 
 const MIN_DELAY: Duration = Duration::from_millis(150);
 const MAX_DUPLICATES: usize = 2;
-const SAMPLES: usize = 100;
+const MAX_SAMPLES: usize = 100;
 
 /// Hedges one kind of request.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl Hedging {
     fn delay(&self) -> Duration {
         let mut sorted = Vec::from(self.samples.lock().clone());
         sorted.sort_unstable();
-        // Rounding down leaves out the slowest of a few samples, which may be a lost response itself.
+        // With few samples, rounding down excludes the slowest, which may itself be due to a lost response.
         sorted
             .get(sorted.len().saturating_sub(1) * 95 / 100)
             .map_or(self.min_delay, |slow| self.min_delay.max(*slow))
@@ -58,7 +58,7 @@ impl Hedging {
     fn record(&self, duration: Duration) {
         let mut samples = self.samples.lock();
         samples.push_front(duration);
-        samples.truncate(SAMPLES);
+        samples.truncate(MAX_SAMPLES);
     }
 }
 
@@ -69,7 +69,8 @@ mod tests {
     use super::*;
     use std::cell::Cell;
 
-    /// Requests take these milliseconds and succeed or fail. Returns which one decided, and how many were sent.
+    /// `requests` has each request's duration in milliseconds and whether it succeeds. Returns the index of the request
+    /// that determined the result, and how many were sent.
     async fn run(hedging: &Hedging, requests: &[(u64, bool)]) -> (Result<usize, usize>, usize) {
         let sent = Cell::new(0);
         let result = hedging.run(|| {

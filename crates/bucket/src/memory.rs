@@ -24,7 +24,7 @@ pub struct MemoryBucket {
     delay: Arc<dyn Fn(&str) + Send + Sync>,
 }
 
-/// A defect for which the probe must refuse a store.
+/// A defect for which the probe must reject a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
     /// A create replaces an existing object.
@@ -119,7 +119,7 @@ impl MemoryBucket {
         self.store().held = keys;
     }
 
-    /// Sets the time that the store's responses show. It stands still.
+    /// Sets the time in the store's responses. This time does not advance.
     pub fn set_date(&self, date: SystemTime) {
         self.store().date = Some(date);
     }
@@ -134,7 +134,7 @@ impl MemoryBucket {
         self.remaining_requests.load(Relaxed) > 0
     }
 
-    /// Lets all creates take effect that have timed out and are still on their way.
+    /// Applies all creates that have timed out but are still in flight.
     pub fn complete_late_writes(&self) {
         let mut store = self.store();
         while let Some((key, bytes)) = store.late.pop() {

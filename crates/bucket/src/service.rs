@@ -13,7 +13,7 @@ pub(crate) enum Service {
     Azure,
 }
 
-/// What a request must be allowed to do.
+/// A permission that a request needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Right {
     Read,
@@ -45,7 +45,7 @@ impl Service {
         }
     }
 
-    /// For an error of the first request, when nothing is known to be right.
+    /// Advice for when the first request fails, at which point any part of the configuration could be wrong.
     pub(crate) fn advice(self, kind: ErrorKind) -> &'static str {
         match (kind, self) {
             (ErrorKind::NotFound, Service::Azure) => {
@@ -92,7 +92,7 @@ impl Service {
         }
     }
 
-    /// For a store that accepts objects, but not another operation.
+    /// Advice for a store that accepts objects but does not support some other operation.
     pub(crate) fn advice_if_unsupported(self) -> &'static str {
         match self {
             Service::S3 | Service::S3Express => {
@@ -105,7 +105,7 @@ impl Service {
     }
 }
 
-/// The content of the `io::Error` of a request to an object store.
+/// The inner error of the `io::Error` that a failed object store request returns.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) struct RequestError {
     pub(crate) service: Service,
@@ -120,7 +120,7 @@ impl RequestError {
     }
 
     pub(crate) fn with_advice(&self) -> String {
-        // S3 denies such a request, although its credentials are right.
+        // S3 denies access if the clock is skewed, even with valid credentials.
         let advice = if self.cause.contains("RequestTimeTooSkewed") {
             "this machine's clock differs from the store's: synchronize the clocks"
         } else {

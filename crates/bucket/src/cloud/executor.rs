@@ -10,7 +10,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 
-/// A request may take this long, and a second more for each [`MIN_BYTES_PER_SECOND`] of its body.
+/// The base timeout of a request. It grows by one second per [`MIN_BYTES_PER_SECOND`] bytes of body.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const MIN_BYTES_PER_SECOND: u64 = 512 << 10;
 /// The write of a slot must not wait for the checksum of another slot.

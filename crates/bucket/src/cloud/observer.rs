@@ -109,8 +109,8 @@ impl ObservedClient {
         self.client.execute(request).await.inspect(|response| self.observer.inspect(response))
     }
 
-    /// object_store renews a session every four minutes inside a request, and all others wait, hedges too. One slow
-    /// response would so outlast the lease of a leader.
+    /// `object_store` renews the session every four minutes as part of a request, and all other requests wait for it,
+    /// including hedges. Unless the renewal is hedged too, one slow response could outlast the leader's lease.
     async fn create_session(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let attempt = || {
             let client = self.clone();
@@ -120,8 +120,9 @@ impl ObservedClient {
         Hedging::default().run(attempt).await
     }
 
-    /// A bucket policy may demand the condition. A store that does not know it here gets the request without it, which
-    /// is as safe, because no other writer uses the key. As in object_store's own copies, the header is not signed.
+    /// A bucket policy may require `If-None-Match`. If the store does not support it on this request, the request is
+    /// resent without it, which is just as safe because no other writer uses the key. The header is unsigned, as it is
+    /// in `object_store`'s own copy requests.
     async fn complete_upload(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let mut conditional = request.clone();
         conditional.headers_mut().insert(IF_NONE_MATCH, HeaderValue::from_static("*"));

@@ -26,12 +26,12 @@ const CREDENTIALS: [(&str, &str); 6] = [
     ACCOUNT,
     ("AZURE_STORAGE_ACCOUNT_KEY", SECRET),
 ];
-/// The input for which catalogs of CRCs give check values.
+/// The standard input for the check values in CRC catalogs.
 const BODY: Bytes = Bytes::from_static(b"123456789");
 /// A response with this status never arrives.
 const NEVER: u16 = 999;
 
-/// Gives its responses in order, and keeps the requests.
+/// Returns its responses in order, and records the requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Script {
     responses: Arc<Mutex<VecDeque<HttpResponse>>>,

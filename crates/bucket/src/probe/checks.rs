@@ -11,7 +11,7 @@ use std::io::{self, ErrorKind};
 use std::ops::Range;
 
 const DELETION_ATTEMPTS: usize = 4;
-/// As in the uploads of runs.
+/// The same part size as in run uploads.
 const PART_BYTES: usize = 8 << 20;
 
 pub(super) struct Checks<'a> {
@@ -82,8 +82,8 @@ impl<'a> Checks<'a> {
         require(create(client, &first, &other)? == Creation::Exists, "a conditional PUT replaced an object")
     }
 
-    /// A create or delete that timed out may still take effect later, and a good store then fails an attempt. So each
-    /// attempt has its own key, and only a store that fails all of them is refused.
+    /// A create or delete that timed out may still take effect later, so even a correct store can fail an attempt. Each
+    /// attempt therefore uses its own key, and a store is only rejected if it fails them all.
     pub(super) fn delete(&mut self) -> Result<(), ProbeError> {
         let [first, second] = [b"1", b"2"].map(|body| Bytes::from_static(body));
         for attempt in 0..DELETION_ATTEMPTS {
@@ -103,13 +103,13 @@ impl<'a> Checks<'a> {
 
     pub(super) fn upload(&mut self, size: usize) -> Result<(), ProbeError> {
         let key = self.new_key("upload");
-        // The period is prime, so parts in another order give other bytes.
+        // The pattern's period is prime, so reordering the parts changes the content.
         let period: Vec<u8> = (0..251).collect();
         let body = Bytes::from(period.repeat(size.div_ceil(period.len()))).slice(..size);
         let upload = self.upload_parts(&key, &body)?;
         let completed = self.client.retry_transient(|_| upload.complete());
         completed.map_err(|error| ProbeError::of(error, "completing a multipart upload", Right::Upload))?;
-        // The end of each part, with the beginning of the next one.
+        // Read across each part boundary, and at the end of the object.
         for end in (PART_BYTES..size).step_by(PART_BYTES).chain([size]) {
             let range = end.saturating_sub(8)..size.min(end + 8);
             let found = get(self.client, &key, Some(range.start as u64..range.end as u64))?;
@@ -142,11 +142,11 @@ impl<'a> Checks<'a> {
         let bodies = (0..writers).map(|writer| Bytes::from(vec![writer; size]));
         let writers: Vec<_> = bodies.zip(endpoints.clone().cycle()).collect();
         let outcomes = self.client.in_parallel(&writers, |(body, endpoint)| {
-            // The first writer repeats such a request, so that the race has a winner.
+            // The first writer retries when it is throttled, so that the race has a winner.
             let may_lose = body[0] > 0;
             endpoint.retry_transient(|bucket| create_in_race(bucket, &key, body, may_lose))
         })?;
-        // There is no winner if its response was lost.
+        // The list is empty if the winner's response was lost.
         let winners: Vec<_> =
             writers.iter().zip(outcomes).filter(|(_, outcome)| *outcome == Creation::Created).collect();
         require(winners.len() <= 1, &format!("{} concurrent creates of one key succeeded", winners.len()))?;
@@ -157,7 +157,7 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
-    /// Refuses a bucket whose lifecycle rules delete objects, or whose object lock retains them (C-36).
+    /// Rejects a bucket whose lifecycle rules delete objects, or whose object lock retains them (C-36).
     pub(super) fn settings(&self) -> Result<(), ProbeError> {
         let properties = self.client.bucket.properties();
         let why = if properties.expires_objects {
@@ -171,7 +171,7 @@ impl<'a> Checks<'a> {
     }
 }
 
-/// Some stores accept one write a second to a key, and answer the others with HTTP 429.
+/// Some stores accept only one write per second to a key, and reject the others with HTTP 429.
 fn create_in_race(bucket: &dyn Bucket, key: &str, body: &Bytes, may_lose: bool) -> io::Result<Creation> {
     match bucket.create(key, body) {
         Err(error) if may_lose && error.kind() == ErrorKind::ResourceBusy => Ok(Creation::Exists),

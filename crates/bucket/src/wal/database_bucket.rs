@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 
-/// The number of rows that are looked for on a new primary. Keys are written almost in order, so the last commit is
-/// among the highest ones, and a standby that has it has all earlier ones.
+/// How many rows are checked on a new primary. Keys are written almost in order, so the latest commit is among the
+/// highest keys, and a standby that has that commit also has all earlier ones.
 const REMEMBERED_ROWS: usize = 32;
 
 #[derive(Debug)]
@@ -30,7 +30,7 @@ struct State {
     is_working: bool,
     /// The sizes of the durable rows with the highest keys.
     seen: BTreeMap<String, u64>,
-    /// `seen` has rows of which only another node has told.
+    /// Whether `seen` has rows that another node has reported and this one has not checked yet.
     has_unchecked: bool,
     lost: Option<LostWrites>,
 }
@@ -91,7 +91,7 @@ impl<D: Database> DatabaseBucket<D> {
         Err(io::Error::other(self.state.lock().lost.insert(LostWrites { key }).clone()))
     }
 
-    /// Sends a request to the primary. `shown` gives the rows that its result shows to be durable.
+    /// Sends a request to the primary. `shown` returns the rows that the result proves to be durable.
     fn request<T>(
         &self,
         send: impl FnOnce(ServerId) -> io::Result<Commit<T>>,
@@ -109,12 +109,13 @@ impl<D: Database> DatabaseBucket<D> {
         Ok(value)
     }
 
-    /// A caller that names a range knows the object to be durable, so it can read while no standby answers.
+    /// A caller that asks for a range already knows that the object is durable, so the read can succeed even while no
+    /// standby responds.
     fn select(&self, reads: &[ObjectRead]) -> io::Result<Vec<Option<Bytes>>> {
         if reads.iter().all(|read| read.range.is_some()) {
             let found =
                 self.request(|server| self.database.select(server, reads, Barrier::Without), |_| Vec::new())?;
-            // A demoted primary may lack the row, or have a seal that was never replicated in its place.
+            // A demoted primary may lack the row, or hold an unreplicated seal under the same key.
             if reads
                 .iter()
                 .zip(&found)
@@ -140,7 +141,7 @@ impl<D: Database> Bucket for DatabaseBucket<D> {
         self.database.url()
     }
 
-    /// A row that exists may not be replicated. The read that decides about it waits for that.
+    /// An existing row may not be replicated yet. The follow-up read that determines the outcome waits for replication.
     fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
         let created =
             |outcome: &Creation| Vec::from_iter((*outcome == Creation::Created).then(|| row(key, bytes)));

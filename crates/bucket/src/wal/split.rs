@@ -10,9 +10,9 @@ use std::sync::Arc;
 /// Sends the keys of one folder to the WAL, and all others to the bucket.
 #[derive(Debug)]
 pub struct SplitBucket {
-    /// Has the other keys.
+    /// Stores the keys outside `folder`.
     pub bucket: Arc<dyn Bucket>,
-    /// Has the keys of the folder.
+    /// Stores the keys in `folder`.
     pub wal: Arc<dyn Bucket>,
     /// It ends with a slash.
     pub folder: &'static str,

@@ -15,16 +15,16 @@ use std::sync::{Arc, OnceLock};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
-/// The largest value of PostgreSQL, in bytes.
-const MAX_VALUE: u64 = 1 << 30;
+/// PostgreSQL's maximum field size, in bytes.
+const MAX_VALUE_BYTES: u64 = 1 << 30;
 
 #[derive(Debug)]
 pub(super) struct Rows {
     pool: Arc<Pool>,
     id: u64,
-    /// Known once a primary has shown the schema of the main table.
+    /// Set once the main table's schema has been found on a primary.
     namespace: OnceLock<Namespace>,
-    /// The highest span whose table this process has made sure of.
+    /// The highest span for which this process has ensured that a table exists.
     newest_span: Mutex<Option<u64>>,
 }
 
@@ -33,7 +33,7 @@ impl Rows {
         Rows { pool, id, namespace: OnceLock::new(), newest_span: Mutex::default() }
     }
 
-    /// Whether a primary has shown the main table.
+    /// Whether the main table has been found on a primary.
     pub(super) fn exist(&self) -> bool {
         self.namespace.get().is_some()
     }
@@ -69,7 +69,7 @@ impl Rows {
         Ok(tables.iter().filter_map(span).collect())
     }
 
-    /// A warning does not matter: the commit of the next row covers this one.
+    /// A replication warning can be ignored here, because the next row's commit also covers this one.
     fn create_span(&self, server: ServerId, span: u64) -> io::Result<()> {
         self.pool
             .with(Lane::Writes, |connection| connection.script(&self.namespace()?.create_span(server, span)))
@@ -84,7 +84,7 @@ impl Rows {
         barrier: Barrier,
     ) -> io::Result<Option<Vec<Option<Bytes>>>> {
         let keys: Vec<&str> = reads.iter().map(|read| read.key.as_str()).collect();
-        let ranges = reads.iter().map(|read| read.range.clone().unwrap_or(0..MAX_VALUE));
+        let ranges = reads.iter().map(|read| read.range.clone().unwrap_or(0..MAX_VALUE_BYTES));
         let (offsets, lengths): (Vec<i32>, Vec<i32>) =
             ranges.map(|range| (range.start as i32, (range.end - range.start) as i32)).unzip();
         let parameters: [Parameter<'_>; 3] =
@@ -95,11 +95,11 @@ impl Rows {
     }
 }
 
-/// The rows that sort after a key, without querying the tables of a long history. `list` gives those of one span, or
-/// none if its table has been dropped.
+/// Lists the rows that sort after a key, without querying every table of a long history. `list` returns the rows of one
+/// span, or `None` if its table has been dropped.
 ///
-/// Keys sort by epoch first, and a later epoch may begin at a lower position than `after` has. Its slots have no gaps,
-/// so the search ends at the first lower span that has none of them.
+/// Keys sort by epoch first, and a later epoch may begin at a lower position than `after`. An epoch's slots have no
+/// gaps, so the backward search stops at the first span without a match.
 fn list_spans<T>(
     spans: &BTreeSet<u64>,
     after: &str,
@@ -173,7 +173,8 @@ impl Database for Rows {
         Ok(replicated(found))
     }
 
-    /// The main table comes last: it has the seals of tables that were dropped meanwhile, and its barrier covers all.
+    /// The main table is queried last: it holds the seals of any tables dropped in the meantime, and its barrier covers
+    /// the earlier queries too.
     fn list(&self, server: ServerId, after: &str) -> io::Result<Commit<Vec<Object>>> {
         let namespace = self.namespace()?;
         let list =
@@ -196,7 +197,7 @@ impl Database for Rows {
         for span in spans.iter().copied().map(Some).chain([None]) {
             self.query(&self.namespace()?.delete(server, span), &[(&keys, Type::TEXT_ARRAY)])?;
         }
-        // Earlier tables may have been in use at their turn.
+        // Include earlier tables, which may have been in use when they were due to be dropped.
         for span in self.spans(server)?.iter().take_while(|span| Some(*span) <= spans.last()) {
             self.pool.with(Lane::Others, |connection| {
                 connection.script(&self.namespace()?.drop_span(server, *span))
