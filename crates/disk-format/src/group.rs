@@ -27,13 +27,14 @@ pub const GROUP_CAP: usize = 4 << 20;
 /// The header of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroupHeader {
-    /// The folder's random number.
+    /// The data directory's random id.
     pub log_id: u64,
     /// The shard.
     pub shard: u16,
-    /// Counts the openings of the folder. Distinguishes the group from stale groups of an abandoned tail.
+    /// Incremented each time the data directory is opened. Distinguishes the group from stale groups of an abandoned
+    /// tail.
     pub epoch: u32,
-    /// Counts the groups of the log from 1.
+    /// The group's sequence number in the log, starting at 1.
     pub sequence: u64,
     /// Position of the group. Distinguishes it from stale groups in a recycled file, and from misplaced writes.
     pub position: u64,
@@ -63,7 +64,7 @@ impl GroupHeader {
         align_up(self.len())
     }
 
-    /// True if the group belongs to this folder.
+    /// True if the group belongs to this data directory.
     pub fn belongs_to(&self, identity: &Identity) -> bool {
         self.log_id == identity.log_id && self.shard == identity.shard
     }
@@ -89,13 +90,13 @@ pub enum GroupError {
     Entries,
 }
 
-/// Writes the header into the first 64 bytes of `group`, which holds the entries after it and no padding, and returns
-/// the checksum that the next group chains to.
+/// Writes the header into the first 64 bytes of `group`, and returns the checksum that the next group chains to. The
+/// rest of `group` must hold the entries, without padding.
 pub fn seal_group(header: &GroupHeader, group: &mut [u8]) -> u32 {
     seal_group_from(header, group, PartialChecksum::default())
 }
 
-/// As [`seal_group`], without reading the entries again that `known` covers.
+/// Like [`seal_group`], but does not reread the entries that `known` covers.
 pub fn seal_group_from(header: &GroupHeader, group: &mut [u8], known: PartialChecksum) -> u32 {
     debug_check_eq!(header.len(), group.len() as u64);
     put(group, 4, MAGIC);
@@ -155,7 +156,7 @@ pub struct Group<'a> {
 /// One entry of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry<'a> {
-    /// Position of the entry in the log: of its length field.
+    /// The log position of the entry's length field.
     pub position: u64,
     /// The entry's bytes.
     pub bytes: &'a [u8],

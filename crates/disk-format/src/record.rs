@@ -125,10 +125,10 @@ kinds! {
     90 0 HiddenTopicRestored = Catalog(CatalogRecord::HiddenTopicRestored);
 }
 
-/// Appends a record's tag, version and fields to `out` and returns the bytes that follow them in the entry: those of a
-/// batch, to be copied and then given to [`patch_batch`]; nothing for any other kind.
+/// Appends a record's tag, version and fields to `out`, and returns the remaining bytes of the entry. For a batch,
+/// these are its payload, which the caller copies and then passes to [`patch_batch`]. Other records have none.
 ///
-/// The batch bytes must be as many as its summary says, else the entry cannot be read back.
+/// The payload's length must match the batch summary, or the entry cannot be read back.
 pub fn encode<'a>(record: &'a LogRecord, out: &mut Vec<u8>) -> &'a [u8] {
     put(record, out);
     match record {
@@ -142,7 +142,7 @@ pub fn encode<'a>(record: &'a LogRecord, out: &mut Vec<u8>) -> &'a [u8] {
 pub struct DecodedRecord {
     /// The record; the payload of a batch is left empty.
     pub record: LogRecord,
-    /// Where the batch bytes begin in the entry, if it is a batch. They reach to its end.
+    /// For a batch, the offset of its bytes within the entry. They extend to the end of the entry.
     pub payload: Option<usize>,
 }
 
@@ -164,7 +164,7 @@ pub(crate) fn read(input: &mut Reader<'_>) -> Result<LogRecord, DecodeError> {
     Ok(record)
 }
 
-/// If the entry ends with the bytes of a batch: their partition and their number. Other entries are not decoded.
+/// If the entry ends with a batch, returns its partition and its size in bytes. Other entries are not decoded.
 pub(crate) fn batch_in(entry: &[u8]) -> Option<(ottla_types::TopicPartition, usize)> {
     const BATCH_APPENDED: u8 = 16;
     match entry.starts_with(&[BATCH_APPENDED]).then(|| decode(entry))?.ok()?.record {

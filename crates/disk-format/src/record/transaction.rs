@@ -61,7 +61,7 @@ impl Field for PermitChanged {
     }
 }
 
-/// None for the permit that a tag follows.
+/// Returns `None` for `Permit::Announced`, which is followed by a tag.
 fn take_plain_permit(input: &mut Reader<'_>) -> Result<Option<Permit>, DecodeError> {
     let (number, permit, name) = input.choice("permit", |value| match value {
         0 => Some((0, Some(Permit::None), "none")),

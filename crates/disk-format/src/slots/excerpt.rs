@@ -11,13 +11,13 @@ use bytes::{Buf, BufMut, Bytes};
 use ottla_types::TopicPartition;
 use std::ops::Range;
 
-/// No slot is larger, in bytes.
+/// The maximum size of a slot.
 const MAX_SLOT_BYTES: usize = 64 << 20;
 
-/// The content of a slot, as far as the leader has sent it.
+/// The parts of a slot that the leader has sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Excerpt {
-    /// With zeros in place of what was left out, so that every entry has its position.
+    /// Omitted bytes are filled with zeros, so that every entry keeps its position.
     bytes: Bytes,
     kept: Vec<Range<usize>>,
 }
@@ -31,7 +31,7 @@ impl Excerpt {
     /// Encodes the groups of a slot with only the batches of the wanted partitions.
     ///
     /// # Errors
-    /// The bytes are no groups.
+    /// The bytes are not valid groups.
     pub fn encode(slot: &[u8], is_wanted: impl Fn(TopicPartition) -> bool) -> Result<Bytes, GroupError> {
         let mut out = Vec::new();
         let mut from = 0;
@@ -72,7 +72,7 @@ impl Excerpt {
         self.bytes.len() as u64
     }
 
-    /// The real bytes, each piece with its offset in the slot.
+    /// The pieces that were not omitted, each with its offset in the slot.
     pub fn pieces(&self) -> impl Iterator<Item = (u64, &[u8])> {
         self.kept
             .iter()

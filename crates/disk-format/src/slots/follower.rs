@@ -148,7 +148,7 @@ impl Follower {
         Ok(Some(event))
     }
 
-    /// None if the seal may be void.
+    /// Returns `None` if the seal may be void and has to be confirmed first.
     fn found_seal(&mut self, seal: Seal, is_own: bool) -> Option<Event> {
         let follows_resignation = !self.has_leader && self.slot.claim.epoch > 0;
         self.state = State::ConfirmingSeal { seal, is_own };
