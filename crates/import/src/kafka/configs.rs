@@ -23,7 +23,7 @@ type Configs = BTreeMap<String, String>;
 struct Kind {
     noun: &'static str,
     resource_type: i8,
-    /// The source of the values that were set on the resource itself.
+    /// The `config_source` of values that were set on the resource itself.
     own_source: i8,
 }
 
@@ -97,8 +97,8 @@ impl Importer {
         self.store_configs(TOPIC, wanted).await
     }
 
-    /// The configurations with which topics behave as in the source. They include what a topic inherits from the
-    /// source's `server.properties`: with its own default of `retention.ms`, Ottla would delete older records.
+    /// The configuration that makes each topic behave as it does in the source. This includes values inherited from the
+    /// source's `server.properties`, because Ottla's own `retention.ms` default would otherwise delete older records.
     pub(super) async fn topic_configs(
         &mut self,
         names: &[String],
@@ -144,7 +144,8 @@ impl Importer {
         Ok(topics)
     }
 
-    /// If the source hides the configuration of a topic, the copy keeps the one it has, or else all its records.
+    /// If the source hides a topic's configuration, the copy keeps its current one. A new topic gets unlimited
+    /// retention.
     async fn unknown_configs(&self, names: Vec<String>) -> Result<BTreeMap<String, Configs>, ImportFailure> {
         let of_topic = |shard: &Shard, name: &str| match shard.catalog().topic_named(name) {
             Some(topic) => topic.configs.clone(),
@@ -190,7 +191,7 @@ impl Importer {
         Ok(())
     }
 
-    /// Leaves out the keys that the copy refuses.
+    /// Omits the keys that the copy rejects.
     async fn accepted_keys(
         &mut self,
         kind: Kind,
@@ -249,7 +250,7 @@ impl Importer {
         Ok(results)
     }
 
-    /// Topics that do not exist are left out. The result of a topic may have an error that no retry mends.
+    /// Topics that do not exist are omitted. A topic's result may contain a non-retriable error.
     async fn describe(
         &self,
         node: Node,
@@ -287,8 +288,8 @@ fn check_result(kind: Kind, result: &DescribeConfigsResult) -> Result<(), Client
     })
 }
 
-/// Whether a topic would behave differently without this value. The value decides, because Kafka calls a value a
-/// default that it has from a synonym such as `log.retention.hours`.
+/// Whether a topic would behave differently without this value. This compares values rather than their sources, because
+/// Kafka reports a value as a default even if it comes from a synonym such as `log.retention.hours`.
 fn is_unlike_default(name: &str, value: &str, defaults: &Settings) -> bool {
     TOPIC_KEYS.iter().find(|key| key.has_effect && key.name == name).is_some_and(|key| {
         value != key.broker_key.and_then(|name| defaults.value(name)).as_deref().unwrap_or(key.default)

@@ -1,7 +1,8 @@
 //! `--finish`: proves that the source is at rest and that the copy equals it, and makes the copy servable.
 //!
-//! Groups and transactions are read between two looks at the ends of all partitions. If no end has moved, they belong
-//! to the same moment as the records. `--force` does not waive that: it could tear a transaction.
+//! The end offsets of all partitions are read before and after the groups and transactions. If none has moved, the
+//! groups and transactions are consistent with the records. `--force` does not skip this check, because that could
+//! leave a transaction partially copied.
 
 use super::groups::OffsetRead;
 use super::report::some_of;
@@ -89,7 +90,7 @@ impl Importer {
         ))
     }
 
-    /// The last step, which needs nothing of the source.
+    /// The last step, which does not access the source.
     async fn close(&mut self) -> Result<(), ImportFailure> {
         if self.state.stage != ImportStage::Finished {
             self.target.finish().await?;
@@ -145,7 +146,7 @@ impl Importer {
         Ok(names.into_values().collect())
     }
 
-    /// A topic with a transaction that is open in the copy and decided in the source.
+    /// Finds a topic with a transaction that is open in the copy but committed or aborted in the source.
     async fn find_lost_marker(&self, open: &[OpenPartition]) -> Result<Option<String>, ImportFailure> {
         for one in open {
             let client = &self.source.client;
@@ -159,7 +160,8 @@ impl Importer {
         Ok(None)
     }
 
-    /// The topics with a partition whose end in the source `differs` from that in the copy, which may lack it.
+    /// The topics that have a partition for which `differs` returns true. It receives the end offsets in the source and
+    /// in the copy, the latter being `None` if the copy lacks the partition.
     async fn written_topics(
         &self,
         differs: fn(i64, Option<i64>) -> bool,

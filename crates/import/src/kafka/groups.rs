@@ -20,11 +20,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Which offsets are read and written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OffsetRead {
-    /// The committed ones, as far as the copy has others.
+    /// The committed offsets of groups that differ in the copy.
     Changes,
-    /// All committed ones, so that their retention counts from this moment.
+    /// All committed offsets, so that their retention period starts over.
     All,
-    /// The same, once no transaction holds any.
+    /// Like `All`, but waits until no offsets are pending in a transaction.
     Stable,
 }
 
@@ -39,13 +39,13 @@ struct Positions {
 #[derive(Default)]
 struct SourceGroups {
     positions: BTreeMap<String, Positions>,
-    /// Those with members that would be cut off from their topics.
+    /// The groups with members that would be cut off from their topics.
     active: Vec<String>,
-    /// The active ones that use the protocol of KIP-848.
+    /// The active groups that use the KIP-848 protocol.
     active_consumers: Vec<String>,
-    /// Those whose offsets it has refused.
+    /// The groups whose offsets the source refused to return.
     refused: BTreeSet<String>,
-    /// A group that is not listed does not exist.
+    /// Whether the listing is complete, meaning that an unlisted group does not exist.
     is_complete: bool,
 }
 
@@ -68,7 +68,7 @@ impl Importer {
             }
         }
         if read != OffsetRead::Changes {
-            // A member that stays running joins again after UNKNOWN_MEMBER_ID, but fails after GROUP_ID_NOT_FOUND.
+            // A member that keeps running rejoins after `UNKNOWN_MEMBER_ID`, but fails after `GROUP_ID_NOT_FOUND`.
             records.extend(active_consumers.into_iter().map(|id| empty_consumer_group(id).into()));
         }
         let now = self.target.wall().await?;
@@ -142,7 +142,7 @@ impl Importer {
     }
 }
 
-/// Fails if the error of any group may pass.
+/// Fails as a whole if any group has a retriable error.
 async fn list_offsets(
     client: &Client,
     topics: &BTreeMap<String, CopyTopic>,
@@ -165,7 +165,7 @@ async fn list_offsets(
     Ok(listed)
 }
 
-/// Asks once for most groups, because a broker before Kafka 3.0 needs a request for each.
+/// Queries most groups only once, because brokers before Kafka 3.0 need a separate request per group.
 async fn consumer_offsets(
     client: &Client,
     coordinator: Node,
@@ -180,7 +180,8 @@ async fn consumer_offsets(
     let others = consumers().filter(|group| offsets.get(&group.id).is_none_or(Result::is_err));
     let others = Vec::from_iter(others.map(|group| group.id.clone()));
     for (id, found) in client.committed_offsets_of_groups(coordinator, &others, false).await? {
-        // Only an idle group of a copied topic is waited for: the transactions of other groups may never pause.
+        // Wait for stable offsets only in idle groups that read a copied topic. Other groups may always have a
+        // transaction open.
         let is_copied = found.iter().flatten().any(|one| topics.contains_key(&one.offset.topic));
         if !(is_copied && offsets.contains_key(&id)) {
             offsets.insert(id, found);
@@ -223,7 +224,8 @@ async fn share_offsets(
         for row in &topic.partitions {
             check(row.error_code)?;
             let topic = topic.topic_name.to_string();
-            // Kafka's start offset may lie before records that are acknowledged. Without lag, all of the copy are.
+            // Kafka's start offset can trail records that are already acknowledged. If the lag is zero, every record in
+            // the copy has been acknowledged, so start at its end.
             let end = copies
                 .get(&topic)
                 .and_then(|copy| copy.end(row.partition_index))

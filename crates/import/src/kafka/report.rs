@@ -12,13 +12,13 @@ use ottla_wire::ErrorCode;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Names in one sentence.
+/// The maximum number of names listed in one message.
 const MAX_NAMES: usize = 20;
 
 /// The outcome of a run.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// That of the source.
+    /// The source's cluster id.
     pub cluster_id: String,
     /// Whether brokers may serve the copy.
     pub is_finished: bool,
@@ -26,15 +26,15 @@ pub struct Report {
     pub contents: Contents,
     /// What the copy lacks, each with the reason.
     pub left_out: BTreeMap<String, String>,
-    /// The part of that without which applications lose or repeat records, or get more rights.
+    /// The entries of `left_out` without which applications would lose or reprocess records, or gain permissions.
     pub missing: BTreeMap<String, String>,
-    /// The defaults of the source's brokers that are set on topics, as KEY=VALUE.
+    /// The source's broker defaults that were set explicitly on topics, as `KEY=VALUE`.
     pub inherited: BTreeSet<String>,
     /// The settings that are stored with the copy, because they protect its data.
     pub stored_settings: BTreeMap<String, String>,
-    /// The values of the source's brokers that differ from those of a broker on the copy.
+    /// The source's broker settings that differ from what a broker serving the copy would use.
     pub other_settings: BTreeMap<String, String>,
-    /// The topics in which this run has met record format 0 or 1.
+    /// The topics in which this run found record format 0 or 1.
     pub converted_topics: BTreeSet<String>,
     /// The topics with records that are past their retention, and that the source has not deleted yet.
     pub expired_topics: BTreeSet<String>,
@@ -42,13 +42,13 @@ pub struct Report {
     pub late_topics: Vec<String>,
     /// The SCRAM users of the source that have no password in the copy.
     pub users: BTreeSet<String>,
-    /// What the registry of the copy lacks, or has in another way.
+    /// What is missing or different in the copy's schema registry.
     pub schema_warnings: Vec<String>,
     /// The bytes of batches that this run has copied.
     pub copied_bytes: u64,
     /// How much this run has compared.
     pub verification: Option<Verification>,
-    /// The offsets that the source has gained during the run.
+    /// How far the source's offsets advanced during the run.
     pub lag: i64,
     /// The transactions that were aborted in the copy.
     pub aborted: Vec<String>,
@@ -71,7 +71,7 @@ pub struct TopicRow {
     pub topic: String,
     /// The number of its partitions.
     pub partitions: usize,
-    /// The sum of the distances from their starts to their ends.
+    /// The end offset minus the start offset, summed over all partitions.
     pub offsets: i64,
     /// None if the source does not say.
     pub bytes: Option<u64>,
@@ -93,13 +93,13 @@ impl Report {
         self.left_out.insert(what, why.to_string());
     }
 
-    /// Leaves out something without which only `--force` finishes the import.
+    /// Records that something essential was left out, so that finishing the import requires `--force`.
     pub(super) fn miss(&mut self, what: String, why: impl ToString) {
         self.missing.insert(what.clone(), why.to_string());
         self.leave_out(what, why);
     }
 
-    /// Leaves out what the source does not offer, or refuses. An outage ends the run.
+    /// Records `what` as left out if the source rejects or does not support the request. An outage ends the run.
     pub(super) fn optional<T>(
         &mut self,
         what: &str,
@@ -108,7 +108,7 @@ impl Report {
         Ok(refusal(result)?.map_err(|why| self.leave_out(what.to_owned(), why)).ok())
     }
 
-    /// As [`Report::optional`], for something without which only `--force` finishes the import.
+    /// Like [`Report::optional`], but if `what` is left out, finishing the import requires `--force`.
     pub(super) fn essential<T>(
         &mut self,
         what: String,
@@ -192,7 +192,8 @@ impl Report {
     }
 }
 
-/// Separates the reason for a refusal from an error that may pass. Hosted services refuse with all kinds of codes.
+/// Separates a permanent rejection, whose reason becomes the inner error, from an error that may be transient. Hosted
+/// services reject requests with all kinds of error codes.
 fn refusal<T>(result: Result<T, ClientError>) -> Result<Result<T, String>, ImportFailure> {
     const DENIALS: [ErrorCode; 3] = [
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
