@@ -13,11 +13,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 const LOG_TARGET: &str = "ottla::broker";
-/// A test suite runs many brokers at once, so their threads do not follow the machine.
+/// A test suite runs many brokers at once, so their thread counts do not scale with the machine's cores.
 const EMBEDDED_CORES: usize = 2;
-/// How long a leader that has handed over lets the other nodes claim the log first.
+/// How long a leader waits after a handover, so that another node can claim the log first.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
-/// The pause between two attempts of a node that has served to reach its bucket.
+/// The pause between attempts to reach the bucket when a node rejoins its cluster.
 const REJOIN_PAUSE: Duration = Duration::from_secs(1);
 
 /// A running broker. Dropping it stops it: connections are closed, and everything acknowledged is durable.
@@ -46,7 +46,7 @@ impl Broker {
         Builder::from_storage(Storage::Memory)
     }
 
-    /// A broker that keeps its data in a folder, on a free port of 127.0.0.1.
+    /// A broker that keeps its data in a directory, on a free port of 127.0.0.1.
     pub fn on_folder(folder: impl Into<PathBuf>) -> Builder {
         Builder::from_storage(Storage::Folder(folder.into()))
     }
@@ -55,7 +55,7 @@ impl Broker {
     /// the leader as a replica.
     ///
     /// # Errors
-    /// The configuration is not legal, the address is taken, or the data cannot be opened.
+    /// The configuration is invalid, the address is in use, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
         let sockets = Sockets::bind(config)?;
         let http = HttpSockets::bind(config)?;
@@ -67,7 +67,7 @@ impl Broker {
         Broker::serve(config.clone(), environment, Faults::default(), RoleStart::new(host, sockets))
     }
 
-    /// Serves with an open log. A replica may end before it has joined its cluster, and then takes its next role.
+    /// Starts serving an open log. If a replica's role ends before it has joined the cluster, it moves on to the next.
     fn serve(
         config: Config,
         environment: Environment,
@@ -103,8 +103,8 @@ impl Broker {
         &self.addresses
     }
 
-    /// Reads the keys and certificates of all listeners again. A set that cannot be used is logged, and the one before
-    /// stays in force.
+    /// Reloads the keys and certificates of all listeners. If a set is unusable, the error is logged and the previous
+    /// set stays in effect.
     pub fn reload_certificates(&self) {
         if let Some(server) = &self.node.server {
             server.reload_certificates();
@@ -116,7 +116,7 @@ impl Broker {
         self.node.server.as_ref().map(|server| server.context().loggers())
     }
 
-    /// The address of the pages, metrics and health; none if HTTP is off or its default port was in use.
+    /// The address of the console, metrics and health endpoints. `None` if HTTP is off or its default port was in use.
     pub fn http_address(&self) -> Option<SocketAddr> {
         self.sockets.http.console.as_ref()?.local_addr().ok()
     }
@@ -126,8 +126,8 @@ impl Broker {
         self.sockets.http.metrics.as_ref()?.local_addr().ok()
     }
 
-    /// The value of `schema.registry.url` for clients on this machine: the registry's own address, else `/registry` at
-    /// that of the pages. None if there is neither, or without the feature `registry`.
+    /// The `schema.registry.url` for clients on this machine: the registry's own address, or else `/registry` at the
+    /// console's address. `None` if there is neither, or without the `registry` feature.
     pub fn registry_url(&self) -> Option<String> {
         self.sockets.http.registry_url()
     }
@@ -149,8 +149,8 @@ impl Broker {
         }
     }
 
-    /// After [`Broker::failed`]: whether only the role of this node in its cluster has ended. A replica ends when it
-    /// takes over, and a leader when another node has. Either ends when a fault keeps it from serving.
+    /// After [`Broker::failed`], tells whether the node can continue in another role. A replica's role ends when it
+    /// takes over, and a leader's when another node takes over. Both also end when a fault keeps the node from serving.
     pub fn has_next_role(&self) -> bool {
         self.node.has_next_role()
     }
@@ -206,7 +206,8 @@ impl RoleStart {
     }
 }
 
-/// Ends a node. If it has taken over, it keeps its state and its sockets. Otherwise it keeps only the sockets of HTTP.
+/// Ends a node's current role. If it has taken over, it keeps its state and all sockets. Otherwise it keeps only the
+/// HTTP sockets.
 fn next_role(
     config: &Config,
     environment: &Environment,
@@ -216,7 +217,8 @@ fn next_role(
     let fault = environment.health.reason_to_yield();
     let hands_over = !node.follows() && fault.as_ref().is_some_and(|fault| fault.kind != FaultKind::Deposed);
     let http = std::mem::take(&mut sockets.http);
-    // Closing the log takes many seconds without the bucket. Clients must not wait for that, or connect meanwhile.
+    // Closing the log takes many seconds if the bucket is unreachable. Clients must not wait for that, or connect in
+    // the meantime.
     let sockets = Some(sockets).filter(|_| node.follows() && fault.is_none());
     if sockets.is_none() {
         node.release_clients();
@@ -235,7 +237,7 @@ fn next_role(
         match open(config, environment, None, &http) {
             Err(error @ StartError::Bucket { .. }) => {
                 tracing::warn!(target: LOG_TARGET, %error, "cannot rejoin the cluster; retrying");
-                // A wrong clock fails the probe too, and is then still the fault.
+                // Clock skew also fails the probe, so keep reporting the clock as the fault rather than the bucket.
                 let kind = environment
                     .health
                     .fault()
@@ -249,7 +251,7 @@ fn next_role(
     }
 }
 
-/// Opens the log. Without `sockets`, it binds them afterwards.
+/// Opens the log. If `sockets` is `None`, binds new ones afterwards.
 fn open(
     config: &Config,
     environment: &Environment,
@@ -284,8 +286,8 @@ impl Builder {
         self
     }
 
-    /// Serves pages, metrics and health over HTTP at this address, `host:port`; port 0 takes a free port. Off by
-    /// default. It needs the feature `http`.
+    /// Serves the console, metrics and health over HTTP at this `host:port`. Port 0 picks a free port. Off by default,
+    /// and requires the `http` feature.
     #[must_use]
     pub fn http(mut self, address: impl Into<String>) -> Builder {
         self.config.http = Http::At(address.into());
@@ -299,8 +301,8 @@ impl Builder {
         self
     }
 
-    /// Serves the schema registry at this address, `host:port`; port 0 takes a free port, which
-    /// [`Broker::registry_url`] names. It needs the feature `registry`.
+    /// Serves the schema registry at this `host:port`. Port 0 picks a free port, which you can get from
+    /// [`Broker::registry_url`]. Requires the `registry` feature.
     #[must_use]
     pub fn registry(mut self, address: impl Into<String>) -> Builder {
         self.config.registry = Some(address.into());
@@ -324,7 +326,7 @@ impl Builder {
     /// Starts the broker; it is ready when this returns.
     ///
     /// # Errors
-    /// The configuration is not legal, the address is taken, or the data cannot be opened.
+    /// The configuration is invalid, the address is in use, or the data cannot be opened.
     pub fn start(mut self) -> Result<Broker, StartError> {
         for (name, value) in &self.settings {
             self.config.set("Builder::set", name, value)?;

@@ -21,20 +21,20 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 const LOG_TARGET: &str = "ottla::node";
-/// How long a stop waits for reads from the disk. They keep the data folder locked.
+/// How long shutdown waits for in-flight disk reads, which keep the data directory locked.
 const READS_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long new connections wait for a node that joins its cluster. It covers a takeover, because franz-go fails its
-/// records if a broker that Metadata names closes a new connection.
+/// How long new connections are kept waiting while a node joins its cluster. This is long enough for a takeover,
+/// because franz-go fails its records if a broker listed in Metadata closes a new connection.
 const JOIN_PATIENCE: Duration = Duration::from_secs(10);
-/// How long a leader that has stopped continues to answer NOT_COORDINATOR. A broker of Apache Kafka does for up to one
-/// heartbeat of 2 s. A transactional producer of kafka-python 3 hangs if its coordinator refuses connections instead.
+/// How long a stopped leader keeps responding with `NOT_COORDINATOR`. An Apache Kafka broker does so for up to one
+/// heartbeat (2 s). A transactional kafka-python 3 producer hangs if its coordinator refuses connections instead.
 const RESIGNED_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) description: String,
     pub(crate) failure: watch::Receiver<Option<String>>,
-    /// None after the end, like the threads, and for a replica that ended before it had joined its cluster.
+    /// `None` once the node has stopped, like `threads`, and for a replica that stopped before joining its cluster.
     pub(crate) server: Option<Server>,
     #[cfg(feature = "http")]
     web: Option<ottla_web::Web>,
@@ -42,7 +42,7 @@ pub(crate) struct Node {
     threads: Option<(Runtime, Host, HostThread)>,
     /// None without a cluster.
     key: Option<ClusterKey>,
-    /// None without a cluster, because it would keep a data folder locked.
+    /// `None` outside a cluster, because the reader would keep the data directory locked.
     reader: Option<LogReader>,
     /// The host of the leader that this replica has become.
     successor: Option<RunningHost>,
@@ -199,7 +199,7 @@ impl Node {
         }
     }
 
-    /// Sends the responses in progress, and then ends.
+    /// Sends the in-flight responses, and then stops the node.
     pub(crate) fn stop(&mut self) {
         if let Some(server) = self.server.take() {
             self.block_on(server.stop());
@@ -207,7 +207,7 @@ impl Node {
         self.kill();
     }
 
-    /// Stops a leader that has other live nodes. It then refuses its clients for [`RESIGNED_TIME`], on these listeners.
+    /// Stops a leader that has live replicas, and then rejects client requests on `listeners` for [`RESIGNED_TIME`].
     pub(crate) fn stop_and_redirect(&mut self, listeners: &[(TcpListener, ServedListener)]) {
         let Some(server) = self.server.take() else { return self.kill() };
         let context = Arc::clone(server.context());
@@ -264,7 +264,7 @@ impl Drop for Node {
     }
 }
 
-/// Answers HTTP in the place of a node that does not serve yet, until the result is dropped.
+/// Responds to HTTP requests on behalf of a node that is not serving yet, until the result is dropped.
 #[cfg(feature = "http")]
 pub(crate) fn stand_by(
     config: &Config,
@@ -272,10 +272,10 @@ pub(crate) fn stand_by(
     health: &NodeHealth,
 ) -> Result<Option<ottla_web::Standby>, StartError> {
     /// A single broker usually starts within milliseconds, and a request is better off waiting for that.
-    const USUAL_START: Duration = Duration::from_millis(500);
+    const USUAL_START_TIME: Duration = Duration::from_millis(500);
     let HttpSockets { console, metrics, registry } = http.try_clone().map_err(server_error)?;
     let sockets: Vec<_> = console.into_iter().chain(metrics).collect();
-    let delay = if config.is_cluster() { Duration::ZERO } else { USUAL_START };
+    let delay = if config.is_cluster() { Duration::ZERO } else { USUAL_START_TIME };
     let has_socket = !sockets.is_empty() || registry.is_some();
     has_socket
         .then(|| ottla_web::Standby::start(sockets, registry, delay, health.clone()))
@@ -283,7 +283,7 @@ pub(crate) fn stand_by(
         .map_err(server_error)
 }
 
-/// Without the feature there is no socket of HTTP.
+/// Without the `http` feature, there are no HTTP sockets.
 #[cfg(not(feature = "http"))]
 pub(crate) fn stand_by(
     _: &Config,
@@ -340,7 +340,7 @@ async fn serve(
     .map_err(server_error)
 }
 
-/// The server has a runtime of its own, because that of the node ends before its log is closed.
+/// The server gets its own runtime, because the node's runtime shuts down before the log is closed.
 fn serve_resigned(
     listeners: &[(TcpListener, ServedListener)],
     context: &Context,

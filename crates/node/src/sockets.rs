@@ -21,7 +21,7 @@ pub(crate) struct Sockets {
 }
 
 impl Sockets {
-    /// Binds all sockets but those of HTTP.
+    /// Binds all sockets except the HTTP ones.
     pub(crate) fn bind(config: &Config) -> Result<Sockets, StartError> {
         let settings = config.settings()?;
         let kafka = bind_listeners(config, &settings)?;
@@ -40,7 +40,7 @@ impl Config {
     /// the keys and users of the listeners.
     ///
     /// # Errors
-    /// A start would refuse the configuration.
+    /// The broker would reject the configuration at startup.
     pub fn check_listeners(&self) -> Result<(), StartError> {
         let settings = self.settings()?;
         let mut listeners = Vec::new();
@@ -67,7 +67,7 @@ fn refused(error: impl ToString) -> BadConfig {
     BadConfig::new("broker configuration", error.to_string())
 }
 
-/// The defaults are those of the first listener for clients, with a free port.
+/// Defaults to the address of the first client listener, with a free port.
 fn listen_internal(
     config: &Config,
     (first, served): &(TcpListener, ServedListener),
@@ -97,7 +97,7 @@ fn listen(address: &str) -> Result<TcpListener, StartError> {
     Ok(listener)
 }
 
-/// The standard library listens with a queue of 128, which a wave of clients overflows.
+/// The standard library uses a listen backlog of 128, which a burst of connections overflows.
 fn set_backlog(socket: &TcpListener, settings: &Settings) -> Result<(), StartError> {
     let backlog = i32::try_from(settings.count("socket.listen.backlog.size")).unwrap_or(i32::MAX);
     SockRef::from(socket)

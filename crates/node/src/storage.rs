@@ -21,18 +21,18 @@ use std::time::{Duration, Instant};
 
 const LOG_TARGET: &str = "ottla::storage";
 /// Bytes of log after which a broker in memory takes a snapshot, which frees old commits.
-const SNAPSHOT_EVERY_IN_MEMORY: u64 = 64 << 20;
+const IN_MEMORY_SNAPSHOT_BYTES: u64 = 64 << 20;
 
-/// The least number of segments that should fit on the disk when a folder is created.
+/// The minimum number of segments that should fit on the disk when a data directory is created.
 const MIN_SEGMENTS: u64 = 16;
 /// The smallest segment in bytes, since a batch must fit into half of one.
 const MIN_SEGMENT_SIZE: u64 = 4 << 20;
 
-/// What a host finds again when it restarts in this process.
+/// The state that survives when a host restarts within this process.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Environment {
     memory: MemoryMedium,
-    /// The client of a bucket with a WAL remembers the slots that the WAL must have.
+    /// With a WAL, the bucket client is reused, because it remembers which slots the WAL must contain.
     with_wal: std::sync::OnceLock<ottla_bucket::Client>,
     pub(crate) skipped_time: SkippedTime,
     pub(crate) health: NodeHealth,
@@ -75,7 +75,7 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
     let (mut location, mut log) = location(config, &settings, environment)?;
     log.is_offline = environment.is_offline;
     let snapshots = Snapshots::every(match config.storage {
-        Storage::Memory => SNAPSHOT_EVERY_IN_MEMORY,
+        Storage::Memory => IN_MEMORY_SNAPSHOT_BYTES,
         Storage::Folder(_) => settings.io.snapshot_bytes,
     });
     let cluster_id = match settings.given("cluster.id").map(str::trim).filter(|id| !id.is_empty()) {
@@ -113,7 +113,7 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
     }
 }
 
-/// Why a node cannot follow the log. A wrong clock comes first, because the store then denies every request.
+/// Why a node cannot follow the log. Clock skew is checked first, because it makes the store deny every request.
 fn fault_kind(location: &Location, error: &OpenError) -> FaultKind {
     match (location, error) {
         (Location::Bucket(bucket), _) if bucket.client.clock_skew().is_some_and(ClockSkew::is_excessive) => {
@@ -245,8 +245,8 @@ fn log_recovery(config: &Config, report: &RecoveryReport, begun: Instant) {
     );
 }
 
-/// The size of segments in a new folder: the default, or less on a small disk, where a few large segments would fill
-/// the disk before the log could free one.
+/// The segment size for a new data directory: the default, or less on a small disk, where a few large segments would
+/// fill the disk before the log could free one.
 fn segment_size(medium: &DiskMedium) -> u64 {
     let free = medium.free_space().unwrap_or(u64::MAX);
     let mut size = Options::disk().segment_size;

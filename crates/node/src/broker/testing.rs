@@ -18,13 +18,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// # Methods for tests
 ///
-/// They block the calling thread, need no client, and work in async tests too. Those with a [`TestError`] fail between
-/// [`Broker::kill`] and [`Broker::restart`].
+/// These methods block the calling thread, need no client, and also work in async tests. Those that can return a
+/// [`TestError`] fail between [`Broker::kill`] and [`Broker::restart`].
 impl Broker {
     /// Creates a topic with the default configuration.
     ///
     /// # Errors
-    /// The topic exists, or an argument is not legal.
+    /// The topic already exists, or an argument is invalid.
     pub fn create_topic(&self, name: &str, partitions: i32) -> Result<(), TestError> {
         self.create_topic_with(name, partitions, &[])
     }
@@ -33,7 +33,7 @@ impl Broker {
     /// may have a unit: `("retention.ms", "7d")`.
     ///
     /// # Errors
-    /// The topic exists, or an argument is not legal.
+    /// The topic already exists, or an argument is invalid.
     pub fn create_topic_with(
         &self,
         name: &str,
@@ -54,7 +54,7 @@ impl Broker {
         self.node.block_on(self.context()?.records(topic, Isolation::Committed)).map_err(error)
     }
 
-    /// As [`Broker::records`], with those of open and aborted transactions.
+    /// Like [`Broker::records`], but includes the records of open and aborted transactions.
     ///
     /// # Errors
     /// The topic does not exist.
@@ -90,7 +90,7 @@ impl Broker {
     /// poll on other threads meanwhile.
     ///
     /// # Errors
-    /// The timeout has passed. The text has the state of the group.
+    /// The timeout expired. The message includes the group's state.
     pub fn wait_for_group(&self, group: &str, members: usize, timeout: Duration) -> Result<(), TestError> {
         let begun = Instant::now();
         loop {
@@ -151,7 +151,7 @@ impl Broker {
     }
 
     /// Moves the broker's clock forward, and returns when the timers that became due have fired: transactions and
-    /// sessions time out, locks and offsets expire. The wait of a Fetch, quotas and logins keep the real time.
+    /// sessions time out, and locks and offsets expire. Fetch waits, quotas and logins still use real time.
     pub fn advance_clock(&self, span: Duration) -> Result<(), TestError> {
         // A run of the state machine reads the clock when it begins, so a read may still see the old time.
         let before = self.read(|_, now| now)?;
@@ -164,8 +164,8 @@ impl Broker {
         Ok(())
     }
 
-    /// Ends the broker as a crash does: connections are cut, and requests in progress get no response although they may
-    /// take effect. The data stays, also that of a broker in memory.
+    /// Simulates a crash: connections are cut, and in-flight requests get no response although they may take effect.
+    /// The data is kept, even for an in-memory broker.
     ///
     /// The ports stay bound, so that no other test can take them. New connections wait for [`Broker::restart`].
     pub fn kill(&mut self) {
