@@ -7,7 +7,7 @@ use ottla_types::record::{
 use ottla_types::{Offset, TopicId, TopicPartition};
 use std::collections::BTreeMap;
 
-/// The first and the last of consecutive lost offsets.
+/// An inclusive range of lost offsets.
 pub type OffsetRange = (i64, i64);
 
 /// The offset that each partition expects next, and the offsets lost so far. If a batch begins above the expected
