@@ -3,10 +3,10 @@
 //! The broker frees nothing meanwhile ([`Medium::permit_freeing`]), and no byte before the end of the log ever changes.
 //! So the order of the steps makes the copy consistent:
 //!
-//! 1. The checkpoints of a history, and the newest snapshot. The log has reached their last pieces.
-//! 2. The segments, up to the end that the log has now.
+//! 1. The history's checkpoints and the newest snapshot. The log already extends to their last pieces.
+//! 2. The segments, up to the current end of the log.
 //! 3. The runs. A run is complete before a record refers to it.
-//! 4. The identity. No broker starts on an interrupted copy, because it lacks this file.
+//! 4. The identity. An interrupted copy lacks this file, so no broker starts on it.
 
 use crate::backup_end;
 use crate::blob::FileBlobs;
@@ -36,7 +36,7 @@ pub fn back_up(
     let identity = read_identity(source.as_ref(), 0)?;
     let mut copier = Copier { source, target, progress };
     copier.copy_checkpoints(identity.log_id)?;
-    // A broker that stops during the backup leaves a later end.
+    // List before finding the end, because a broker that stops during the backup records a later end.
     let before = copier.list()?;
     let end = current_end(source, identity, copier.copy_snapshot()?)?;
     closed_end::check(&before, end)?;
@@ -117,7 +117,7 @@ impl Copier<'_> {
             if from.read_at(buffer.as_mut(), offset)? < buffer.len() {
                 return Err(ErrorKind::UnexpectedEof.into());
             }
-            // The holes of runs stay holes. The last chunk gives the file its size.
+            // Skip all-zero chunks so that sparse runs stay sparse, but write the last chunk to set the file size.
             if offset + length == size || buffer.as_ref().iter().any(|byte| *byte != 0) {
                 to.write_at(buffer.as_ref(), offset)?;
             }

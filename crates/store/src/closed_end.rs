@@ -5,14 +5,14 @@ use crate::error::OpenError;
 use crate::medium::Medium;
 use crate::names::{Listing, closed_name};
 
-/// The log is durable up to `position`, so the file is right whether or not it survives a crash.
+/// The file needs no sync: the log is already durable up to `position`, so it is safe to keep or lose it in a crash.
 pub(crate) fn write(medium: &dyn Medium, position: u64) {
     if let Err(error) = medium.create(&closed_name(position)) {
         tracing::debug!(%error, "the end of the closed log was not recorded");
     }
 }
 
-/// Checks a folder whose log ends at `end`.
+/// Checks that a log that ends at `end` has not been truncated since it was closed.
 pub(crate) fn check(listing: &Listing, end: u64) -> Result<(), OpenError> {
     match listing.closed_ends.last() {
         Some(&reached) if end < reached => Err(OpenError::Truncated { end, reached }),

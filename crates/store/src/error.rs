@@ -8,10 +8,10 @@ use std::io;
 /// Why a log could not be opened. Nothing was changed unless it says so.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process uses the folder.
+    /// Another process is using the data directory.
     #[error("{folder} is in use by {}: stop it, or choose another data directory", owner(.pid))]
     Locked {
-        /// The folder.
+        /// The data directory.
         folder: String,
         /// The other process, if its id could be read.
         pid: Option<u32>,
@@ -19,7 +19,7 @@ pub enum OpenError {
     /// The medium failed.
     #[error("{file}: {doing} failed: {source}")]
     Medium {
-        /// The file, or the folder.
+        /// The file or directory.
         file: String,
         /// What was tried.
         doing: &'static str,
@@ -29,7 +29,7 @@ pub enum OpenError {
     /// Requests to the bucket or the WAL fail.
     #[error("{store} is not available: {0}", store = WalOutage::store_of(.0))]
     Bucket(#[source] io::Error),
-    /// The WAL cannot be used, or is not that of the bucket. The text says what to do.
+    /// The WAL is unusable or does not belong to this bucket. The message says what to do.
     #[error("{0}")]
     Wal(String),
     /// The WAL lacks slots that were acknowledged.
@@ -45,18 +45,18 @@ pub enum OpenError {
         /// The key of that leader's claim.
         claim: String,
     },
-    /// A log lacks a part of what it had when it was closed.
+    /// The log is shorter than it was when it was closed.
     #[error(
         "the data directory is incomplete: its log ends at position {end}, but had reached {reached} when the broker \
          stopped; copy it again, or recover what remains with `ottla log salvage`"
     )]
     Truncated {
-        /// Where it ends.
+        /// The position at which the log ends.
         end: u64,
-        /// Where its records ended.
+        /// The position at which its records ended when it was closed.
         reached: u64,
     },
-    /// A backup lacks a part of what it had.
+    /// Part of a backup is missing.
     #[error(
         "the backup is incomplete: {what}; copy it again, or recover what remains with `ottla log salvage`"
     )]
@@ -64,7 +64,7 @@ pub enum OpenError {
         /// What is missing.
         what: String,
     },
-    /// The folder or the bucket cannot be used in this way. The text says what to do.
+    /// The data directory or bucket cannot be used in this way. The message says what to do.
     #[error("{0}")]
     Refused(&'static str),
     /// A leader has continued the log in the bucket. Discard the replayed state, and open the log again.
@@ -73,7 +73,7 @@ pub enum OpenError {
     /// A segment size that cannot be used.
     #[error(transparent)]
     SegmentSize(#[from] GeometryError),
-    /// The folder's identity cannot be used.
+    /// The data directory's identity file is unusable.
     #[error("{file}: {source}")]
     Identity {
         /// The file.
@@ -81,18 +81,17 @@ pub enum OpenError {
         /// What is wrong.
         source: IdentityError,
     },
-    /// The folder is another shard's.
+    /// The data directory belongs to another shard.
     #[error("{file}: the directory holds shard {found}, not shard {wanted}")]
     Shard {
         /// The identity file.
         file: String,
-        /// The shard in the folder.
+        /// The shard in the data directory.
         found: u16,
         /// The requested shard.
         wanted: u16,
     },
-    /// A file is missing without which the data cannot be read: the identity, the segment in which replay begins, or a
-    /// run.
+    /// A file that is required to read the data is missing: the identity, the segment in which replay begins, or a run.
     #[error("{file} is missing: {why}; restore it from a copy of the directory")]
     Missing {
         /// The file.
@@ -155,7 +154,7 @@ impl OpenError {
     }
 }
 
-/// Why a record was not accepted. The log is as before.
+/// Why a record was rejected. The log is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendError {
     /// There is no space for another segment. Retry after space was freed.
@@ -169,7 +168,7 @@ pub enum AppendError {
         /// The largest that is accepted.
         limit: u64,
     },
-    /// The size in the summary of a batch is not the size of its bytes: an error of the caller.
+    /// A batch's size does not match its summary, which is a bug in the caller.
     #[error("the summary says {summary} bytes, but the batch has {batch}")]
     Inconsistent {
         /// Size in the summary.

@@ -11,9 +11,9 @@
 //! ([`GroupStore::slot`]), keeps it, and reports when it is durable. The log is durable to the end of the contiguous
 //! prefix of finished groups, whatever the order in which the store finishes them.
 //!
-//! The first implementation is [`crate::segments`], files of a medium. It keeps one group in flight: its recovery
-//! proves damage by the rule that the write of a group begins only when the group before it is durable. An object store
-//! can keep several in flight.
+//! [`crate::segments`] implements this with files on a medium. It keeps only one group in flight, because its recovery
+//! detects damage by relying on each group being durable before the next write begins. An object store can keep several
+//! in flight.
 
 use crate::buffer::Buffer;
 use crate::error::LogFailure;
@@ -27,7 +27,7 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct GroupSlot {
     pub(crate) position: u64,
-    /// The most bytes of the group, header included, unless a single entry is larger.
+    /// The group's maximum size in bytes, including the header. A single entry may exceed it.
     pub(crate) limit: usize,
 }
 
@@ -46,8 +46,8 @@ pub(crate) struct SealedGroup {
 pub(crate) enum Reservation {
     /// It is reserved: storing the group cannot fail for lack of space.
     Ready,
-    /// It is in a segment whose space is reserved step by step, because the medium has plenty. The group may be stored
-    /// at once, and [`GroupStore::maintain`] has to catch up.
+    /// The position is in a segment that is allocated incrementally, because the medium has plenty of space. The group
+    /// may be stored immediately, and [`GroupStore::maintain`] has to catch up.
     Growing,
     /// [`GroupStore::maintain`] has to reserve it first.
     Pending,
@@ -58,9 +58,9 @@ pub(crate) enum Reservation {
 /// How much space the store has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SpaceLevel {
-    /// The rest of the last segment is kept for small records: refuse new data.
+    /// The rest of the last segment is reserved for small records, so new data must be rejected.
     Full,
-    /// There may be no further segment: free space.
+    /// There may be no room for another segment, so space should be freed.
     Low,
     /// Enough.
     Plenty,
@@ -118,7 +118,7 @@ pub(crate) trait GroupStore: Send + Sync {
     fn reservation(&self, position: u64) -> Reservation;
     /// Stores a group and reports the outcome to `observer`, before it returns or later. Groups are submitted in order.
     fn submit(&self, group: SealedGroup, observer: Arc<dyn GroupObserver>);
-    /// Of the groups that are finished, those before this position survive a power failure.
+    /// Finished groups before this position survive a power failure.
     fn synced(&self) -> u64 {
         u64::MAX
     }
@@ -160,9 +160,9 @@ pub(crate) trait GroupStore: Send + Sync {
     fn holds_extra_space(&self) -> bool {
         false
     }
-    /// Reserves no space for groups unless `bytes` stay free for the next snapshot.
+    /// Sets how many bytes must stay free for the next snapshot when space is reserved for groups.
     fn keep_free(&self, bytes: u64);
-    /// The space that is held back on its medium, if other programs can fill that.
+    /// The space reserves on the medium, if other programs can fill it up.
     fn reserves(&self) -> Option<&Reserves> {
         None
     }
@@ -170,7 +170,7 @@ pub(crate) trait GroupStore: Send + Sync {
     fn free_space(&self) -> io::Result<u64>;
     /// The capacity in bytes, if it is known.
     fn capacity(&self) -> io::Result<Option<u64>>;
-    /// Whether the groups are memory of this process.
+    /// Whether the groups are stored in this process's memory.
     fn is_memory(&self) -> bool {
         false
     }

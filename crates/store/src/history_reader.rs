@@ -27,7 +27,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// How often the end of a bucket's log is looked for while its leader writes newer snapshots.
+/// The number of attempts to find the end of a bucket's log while its leader keeps writing newer snapshots.
 const MAX_ATTEMPTS: usize = 5;
 
 /// The checkpoints of a log, and the log from the oldest of them to its end at the time of opening.
@@ -42,7 +42,8 @@ pub struct HistoryReader {
 }
 
 impl HistoryReader {
-    /// Opens the history of a folder. The medium must keep a broker from freeing storage, as that of a backup does.
+    /// Opens the history of a data directory. The medium must keep a running broker from freeing storage, as it does
+    /// during a backup.
     ///
     /// # Errors
     /// The medium fails, or the log is damaged after its newest snapshot.
@@ -58,7 +59,7 @@ impl HistoryReader {
         let checkpoints = read_manifest(&*blobs, &listing, identity.log_id)?.checkpoints;
         let end = current_end(&medium, identity, listing.snapshots.last().copied().unwrap_or(0))?;
         closed_end::check(&listing, end)?;
-        // The log may have reached further segments.
+        // List again, because the log may have grown into new segments.
         let listing = list(&*medium, &*blobs)?;
         let backup_time = backup_end::check(&*medium, &listing, end)?;
         let groups = GroupSource::Folder(SegmentFiles::new(medium, identity, &listing));
@@ -110,7 +111,7 @@ impl HistoryReader {
         self.end
     }
 
-    /// If the log is a backup: the time from which on it may lack what its original has.
+    /// If the log is a backup, the time from which it may be missing records of the original.
     pub fn backup_time(&self) -> Option<Millis> {
         self.backup_time
     }
@@ -133,7 +134,7 @@ impl HistoryReader {
         })
     }
 
-    /// Passes the rows and records to `replay` that give the state before the position `until`.
+    /// Passes `replay` the snapshot rows and records that rebuild the state just before position `until`.
     ///
     /// # Errors
     /// No intact checkpoint precedes the position, or the log after it is damaged.

@@ -24,10 +24,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 /// Bytes that may wait for the writer. Beyond this, the log is not [ready](Log::is_ready) for more.
-const BACKLOG: usize = 24 << 20;
-/// Batches are copied later once a group has this many bytes and a batch an eighth of them. Below that, a copy costs
-/// less than the queue. With small segments the threshold is lower.
-const LARGE_GROUP: usize = 32 << 10;
+const MAX_BACKLOG_BYTES: usize = 24 << 20;
+/// Copying of batches is deferred once a group reaches this size and a batch is at least an eighth of it. Below that,
+/// copying is cheaper than queuing. The threshold is lower with small segments.
+const LARGE_GROUP_BYTES: usize = 32 << 10;
 
 /// The positions of an appended record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,7 +109,7 @@ impl Log {
             LogRecord::Partitions(PartitionRecord::BatchAppended(batch)) => Some(batch),
             _ => None,
         };
-        let large_group = LARGE_GROUP.min(limit as usize / 32);
+        let large_group = LARGE_GROUP_BYTES.min(limit as usize / 32);
         if payload.len() >= large_group / 8 && open.content.len() + len >= large_group {
             open.content.defer_copies();
         }
@@ -162,16 +162,16 @@ impl Log {
             return true;
         }
         let mut state = self.core.lock();
-        // A bucket may be away for long, and limits the backlog through its level of space.
+        // A bucket can be unavailable for a long time, so it limits the backlog through its `SpaceLevel` instead.
         let is_behind = state.closed.len() > 1
-            && state.closed_bytes() > BACKLOG
+            && state.closed_bytes() > MAX_BACKLOG_BYTES
             && self.core.slot_store().is_none()
             && state.failed.is_none();
         !is_behind && self.reserve(&mut state, bytes)
     }
 
-    /// Whether records with `bytes` of batches, and further small ones, are accepted or refused without a wait for the
-    /// medium. If not, the background thread begins to reserve the space. Never waits.
+    /// Whether `bytes` of batches, plus further small records, can be accepted or rejected without waiting for the
+    /// medium. If not, the background thread starts reserving the space. Never waits.
     pub fn has_reserved(&self, bytes: u64) -> bool {
         self.driven || self.reserve(&mut self.core.lock(), bytes)
     }
@@ -205,7 +205,7 @@ impl Log {
         self.core.kick();
     }
 
-    /// Takes the place of [`Log::kick`] for a caller that wants to spare the writer the copying of large batches.
+    /// An alternative to [`Log::kick`] for callers that copy large batches themselves, to take load off the writer.
     pub fn assembler(&self) -> Assembler {
         Assembler::new(&self.core)
     }
@@ -280,10 +280,10 @@ impl Log {
         self.core.lock().failed.clone()
     }
 
-    /// The level of space, to be checked before new data is accepted. What is in flight is counted.
+    /// The space level, which should be checked before accepting new data. It accounts for in-flight writes.
     ///
-    /// Waits only if the second half of the last segment was reached before it is known whether there will be another,
-    /// which is rare and takes milliseconds.
+    /// Blocks only if the log reaches the second half of its last segment before it is known whether another one can be
+    /// allocated. This is rare and takes milliseconds.
     pub fn space(&self) -> SpaceLevel {
         self.space_for(0)
     }
@@ -338,7 +338,7 @@ impl Log {
     /// Those that are only kept for the history are left out.
     pub fn segments(&self) -> Vec<u64> {
         let mut segments = self.core.store.segments();
-        // A crash may have come between the freeing of a file and the deletion of its objects.
+        // A crash may have occurred after a segment's file was freed but before its objects were deleted.
         segments.extend(self.core.archive().iter().flat_map(|archive| archive.epoch.segments()));
         segments.sort_unstable();
         segments.dedup();
@@ -353,7 +353,7 @@ impl Log {
         self.core.slot_store().and_then(|store| store.written_slots()).unwrap_or(0)
     }
 
-    /// The most slots that the log can have from a position on; 0 unless each of them costs a reader a request.
+    /// An upper bound on the number of slots from `position` on. 0 unless readers need one request per slot.
     pub fn max_slots_from(&self, position: LogPosition) -> u64 {
         let counts_slots = self.core.slot_store().is_some_and(|store| store.written_slots().is_some());
         if counts_slots { self.end().0.saturating_sub(position.0) / BLOCK } else { 0 }
@@ -380,7 +380,7 @@ impl Log {
         segments
     }
 
-    /// Deletes all other data objects, once all that was appended so far is durable.
+    /// Deletes all data objects except the `needed` ones, once everything appended so far is durable.
     pub fn retain_objects(&self, needed: NeededObjects) {
         self.core.free_later(vec![FreeTarget::OtherObjects(needed)]);
     }
@@ -400,7 +400,8 @@ impl Log {
         }
     }
 
-    /// Prepares a stop: from now on the log fails if its bucket is away for ten seconds, so that a flush ends.
+    /// Prepares for shutdown. After this call, the log fails if its bucket is unavailable for ten seconds, so that a
+    /// flush cannot hang.
     pub fn limit_retries(&self) {
         if let Some(store) = self.core.slot_store() {
             store.limit_retries();
@@ -436,7 +437,7 @@ impl Log {
         self.limit_retries();
         let end = self.end().0;
         let result = self.flush().and_then(|()| self.write_last_group());
-        // An archive can replace what its folder has lost.
+        // With an archive, the end is not recorded, because the archive can replace what the directory has lost.
         if result.is_ok() && self.core.remote.is_none() {
             self.core.store.note_closed(end);
         }
@@ -479,8 +480,9 @@ impl Log {
         fits
     }
 
-    /// Writes an empty group that records everything before it as durable, so that the next start detects damage to the
-    /// last data. On a bucket the seal shows that, and the successor waits for each write.
+    /// Writes an empty group that marks everything before it as durable, so that the next startup can detect damage to
+    /// the last records. This is skipped on a bucket, where the seal serves that purpose and every write delays the
+    /// successor.
     fn write_last_group(&mut self) -> Result<(), LogFailure> {
         self.core.store.sync(u64::MAX)?;
         if self.core.slot_store().is_some() || !self.core.chain().had_entries || !self.mark() {
@@ -493,7 +495,7 @@ impl Log {
 
 impl Drop for Log {
     fn drop(&mut self) {
-        // The host has received a failure through its callback.
+        // Any failure has already been reported to the host through its callback.
         let _ = self.finish();
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 pub(crate) const IDENTITY: &str = "identity";
-/// An empty file that marks a folder whose snapshots and runs are in a bucket.
+/// An empty file that marks a data directory whose snapshots and runs are in a bucket.
 pub(crate) const ARCHIVED: &str = "archived";
-/// Records where a backup ends, until a broker continues it.
+/// Records where a backup ends. It is removed when a broker starts on the backup.
 pub(crate) const BACKUP_END: &str = "backup";
 /// A file that holds space for snapshots.
 pub(crate) const RESERVE: &str = "reserve";
@@ -67,7 +67,7 @@ fn number(name: &str, prefix: &str) -> Option<u64> {
     name.strip_prefix(prefix).and_then(|rest| rest.parse().ok())
 }
 
-/// The names in a data folder, sorted by kind. Names of no known kind are left out.
+/// The file names in a data directory, grouped by kind. Unknown names are ignored.
 #[derive(Debug, Default)]
 pub(crate) struct Listing {
     pub(crate) segments: BTreeSet<u64>,

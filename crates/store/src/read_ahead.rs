@@ -25,15 +25,15 @@ use std::time::{Duration, Instant};
 pub(crate) const SHIFT: usize = 64;
 /// The key of the log, whose ranges are positions. No run has this number.
 pub(crate) const LOG_KEY: u64 = u64::MAX;
-/// Ranges that are kept with up to two threads; the oldest is dropped first.
+/// The number of cached ranges with up to two threads. The oldest is evicted first.
 const MIN_CACHED_RANGES: usize = 4;
 /// Bytes of the largest range.
 const MAX_RANGE_BYTES: u64 = 1280 << 10;
 /// Reads of fewer bytes go through the page cache: the system reads ahead for them.
 const LARGE_READ_BYTES: u64 = 128 << 10;
-/// One of this many named ranges that find no free place takes that of the oldest.
+/// While the cache is full, only one in this many explicit requests evicts the oldest range.
 const EVICTION_INTERVAL: u32 = 64;
-/// Readers whose positions are kept, for each range that is.
+/// The number of reader positions that are tracked per cached range.
 const READERS_PER_RANGE: usize = 4;
 
 /// The longest pause between two ranges, so that the log's syncs are not slowed down.
@@ -91,7 +91,7 @@ struct FetchTable {
     ends: VecDeque<(u64, u64)>,
     fetched: VecDeque<FetchedRange>,
     jobs: VecDeque<(ReadSource, Range<u64>)>,
-    /// Named ranges that found no place since one last did.
+    /// The number of explicit requests that were dropped since one was last accepted.
     refused: u32,
     /// The threads that do the jobs.
     threads: usize,
@@ -104,7 +104,7 @@ pub(crate) struct ReadAhead {
     pub(crate) access_counts: AccessCounts,
     /// Reads of at least this many bytes are large: only they are read ahead.
     pub(crate) large: u64,
-    /// The largest gap between two reads of one reader, and by how much the second one may be larger, in bytes.
+    /// The maximum gap between two reads that count as sequential, and how much larger the second may be, in bytes.
     slack: u64,
     table: Mutex<FetchTable>,
     /// The backoff of all threads, and when one last began a job.
@@ -193,8 +193,9 @@ impl ReadAhead {
         true
     }
 
-    /// Reads a range that a reader has named, if a place is free. With more readers than places, evicting would make
-    /// every such read useless, so it happens only now and then, for the ranges of readers that have left.
+    /// Reads ahead a range that a reader has explicitly requested, if the cache has room. With more readers than cache
+    /// entries, always evicting would make every such read useless. Eviction therefore happens only occasionally, to
+    /// clear the ranges of readers that have left.
     pub(crate) fn request(&self, source: ReadSource, range: Range<u64>, pool: &Arc<Pool>) {
         let mut table = self.table();
         let key = source.target.key();
@@ -218,12 +219,12 @@ impl ReadAhead {
         }
     }
 
-    /// Frees the place of a range that its reader has received.
+    /// Removes a range from the cache once its reader has received it.
     pub(crate) fn release(&self, key: u64, range: &Range<u64>) {
         self.table().fetched.retain(|fetched| fetched.bytes.is_none() || !fetched.covers(key, range));
     }
 
-    /// From now on one more thread runs [`ReadAhead::run`].
+    /// Registers another thread that runs [`ReadAhead::run`].
     pub(crate) fn begin(&self) {
         self.table().threads += 1;
     }
@@ -241,7 +242,7 @@ impl ReadAhead {
                 return;
             }
             drop(table);
-            // Threads pause one after the other, so that more of them do not read more from a disk that is slow.
+            // Sleep while holding the lock, so that more threads do not put more load on a slow disk.
             if let Some((backoff, last)) = &mut *self.pace.lock() {
                 if last.elapsed() > IDLE_TIME {
                     backoff.begin(syncs.view());

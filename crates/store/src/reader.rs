@@ -18,11 +18,11 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The largest gap between two ranges that one access reads, in bytes.
+/// The maximum gap between two ranges that are combined into one read.
 const MAX_GAP_BYTES: u64 = 32 << 10;
-/// The largest access for several ranges, in bytes.
+/// The maximum size of a read that combines several ranges.
 const MAX_SPAN_BYTES: u64 = 1280 << 10;
-/// Reads of fewer bytes are copied out of their buffer: half of the smallest one.
+/// Smaller reads are copied out of their buffer. This is half the size of the smallest buffer.
 const COPY_THRESHOLD_BYTES: usize = 32 << 10;
 
 /// A scan of a disk reads at most this many bytes at a time.
@@ -58,13 +58,13 @@ impl LogReader {
         self.objects.as_ref()
     }
 
-    /// A reader of a restored folder that finds data objects in the bucket that the folder was made from.
+    /// A reader for a restored data directory, which looks up data objects in the bucket it was restored from.
     #[must_use]
     pub fn with_data_objects(self, objects: Arc<DataObjects>) -> LogReader {
         LogReader { objects: Some(objects), ..self }
     }
 
-    /// The bytes of those of the batches that are in data objects, in their order and as clients see them.
+    /// Reads the batches that are in data objects, and skips the rest. Returns them in order, as clients see them.
     ///
     /// # Errors
     /// `NotFound` if an object was deleted, `InvalidData` if a batch is damaged, and `WouldBlock` if a non-blocking
@@ -118,15 +118,15 @@ impl LogReader {
         self.core.borrow(&self.core.reserves()?.flush)
     }
 
-    /// Call this with a command whose client can send no more until it is durable. On a bucket, its records then do
-    /// not wait for the budget of PUTs.
+    /// Call this for a command whose client is blocked until the command is durable. On a bucket, its records then do
+    /// not wait for the PUT budget.
     pub fn expedite_writes(&self, waiter: WriteWaiter) {
         if self.core.slot_store().is_some_and(|store| store.expedite(waiter)) {
             self.core.wake_writer(&self.core.lock());
         }
     }
 
-    /// The next slots of this leader from a position on; none without a bucket. With a WAL, content is always wanted.
+    /// This leader's slots from `position` on, or none without a bucket. A WAL implies `wants_content`.
     pub fn slots_from(&self, position: LogPosition, wants_content: bool) -> Vec<crate::remote::NextSlot> {
         let unread = position.0..self.core.durable();
         self.core
@@ -199,8 +199,8 @@ impl LogReader {
         Ok(all)
     }
 
-    /// How many of these batches, from the first on, take one round of accesses: one range of the log, and as many data
-    /// objects as are read in parallel. The first batch always counts.
+    /// How many of the leading batches can be read in one round of I/O, which covers one log range and as many data
+    /// objects as can be read in parallel. The first batch always counts.
     pub fn first_round(&self, batches: &[&StoredBatch]) -> usize {
         let max_objects = self.core.slot_store().map_or(1, |store| store.epoch.client.parallelism.max(1));
         let mut span: Option<Range<u64>> = None;
@@ -221,9 +221,9 @@ impl LogReader {
         batches.iter().take_while(|batch| fits(batch.place)).count()
     }
 
-    /// Gives the durable bytes of these ranges, each of which lies in one segment, to `show`: in order and in pieces,
-    /// each with the position of its first byte. It is for jobs that read much of the log, and may leave out
-    /// padding. Errors are those of [`LogReader::read`]; `show` may end it with one of its own.
+    /// Passes the durable bytes of `ranges` to `show`, in order and in chunks, each with the position of its first
+    /// byte. Each range must lie within one segment, and padding may be omitted. This is meant for jobs that read much
+    /// of the log. It fails like [`LogReader::read`], or with the error that `show` returns.
     pub fn scan(
         &self,
         ranges: &[Range<LogPosition>],
@@ -251,16 +251,16 @@ impl LogReader {
         Ok(())
     }
 
-    /// Whether the first read of a range of a disk bypasses the page cache. It does if the range is so old that few
-    /// readers will want it at about the same time. So does that of one large batch: what the system would read ahead
-    /// often belongs to other partitions.
+    /// Whether the first read of a range on disk bypasses the page cache. It does if the range is so old that few
+    /// readers will want it at about the same time. It also does for a single large batch, because the kernel's
+    /// read-ahead would often load data of other partitions.
     fn bypasses_cache(&self, position: u64, span: Span) -> bool {
         let store = &self.core.store;
         let is_old = position + 2 * store.segment_size() < self.core.durable();
         !self.has_bucket() && (is_old || (span == Span::OneBatch && !store.is_memory()))
     }
 
-    /// Begins to read a batch that a reader will want next, if it is large, on a disk, and has had no reader.
+    /// Starts prefetching a batch that a reader will need next, if it is large, on disk, and has not been read before.
     pub fn read_ahead(&self, position: LogPosition, len: usize) {
         let ahead = &self.core.read_ahead;
         let range = position.0..position.0 + len as u64;
@@ -296,11 +296,11 @@ impl LogReader {
         if found.is_none() && mode == ReadMode::NonBlocking {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        // Like that of a run, the first reader may bypass the page cache.
+        // As with runs, the first read of a range may bypass the page cache.
         let is_direct = ahead.access_counts.add(LOG_KEY, &range) == 0 && self.bypasses_cache(position, span);
         let bytes = match found {
             Some(bytes) if store.is_live(store.segment_of(position)) => bytes,
-            // The error of a freed segment comes from the store.
+            // If the segment was freed, go to the store so that it reports the error.
             _ if is_direct => self.read_in_blocks(&range)?,
             _ => self.read_store(position, len, mode)?,
         };
@@ -346,7 +346,7 @@ impl LogReader {
     }
 }
 
-/// The first ranges that one access can read: ascending, in one segment, with small gaps.
+/// The longest prefix of `ranges` that one read can cover: ascending, in one segment, and with small gaps.
 fn near(segment_of: impl Fn(u64) -> u64, ranges: &[(LogPosition, usize)]) -> &[(LogPosition, usize)] {
     let Some((first, first_len)) = ranges.first() else { return ranges };
     let mut span = first.0..first.0 + *first_len as u64;
@@ -366,8 +366,8 @@ fn extend(span: &mut Range<u64>, range: Range<u64>, segment_of: impl Fn(u64) -> 
         && span.end - span.start <= MAX_SPAN_BYTES
 }
 
-/// Cuts ranges out of `bytes`, which begin at position `start`. Ranges that are less than half of the bytes are copied,
-/// so that the rest is not kept in memory.
+/// Slices `ranges` out of `bytes`, which begins at position `start`. If they add up to less than half of the buffer,
+/// they are copied so that they do not keep it alive.
 fn cut(bytes: &Bytes, start: u64, ranges: &[(LogPosition, usize)]) -> Vec<Bytes> {
     let place = |(position, len): &(LogPosition, usize)| {
         let from = usize::try_from(position.0 - start).unwrap_or(usize::MAX);

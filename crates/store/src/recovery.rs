@@ -53,7 +53,7 @@ use std::sync::Arc;
 /// A record that recovery passes to the caller to rebuild the state.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ReplayItem {
-    /// A row of the snapshot. The rows of a piece come before the first record of the log that is not in it.
+    /// A snapshot row. The rows of each piece come before the first log record that the piece does not reflect.
     Snapshot(LogRecord),
     /// A record of the log, with its place. The payload of a batch is empty: it is at [`EntryRange::payload`].
     Entry(EntryRange, LogRecord),
@@ -71,7 +71,7 @@ impl ReplayItem {
     }
 }
 
-/// An item of what can be read of a damaged log, in the order of the log.
+/// An item salvaged from a damaged log. Items are delivered in log order.
 #[derive(Debug)]
 pub enum SalvageItem {
     /// A record, whole.
@@ -109,7 +109,7 @@ pub struct RecoveryReport {
     pub torn: Option<TornGroup>,
     /// Position after the last recovered group.
     pub end: LogPosition,
-    /// Counts the times the folder was opened.
+    /// The number of times the data directory has been opened.
     pub epoch: u32,
 }
 
@@ -240,7 +240,8 @@ fn recover(
 ) -> Result<Recovery, OpenError> {
     let snapshot = newest.as_ref().map(|pieces| pieces.first);
     let first = files.identity.geometry.replay_segment(snapshot.unwrap_or(0));
-    // Without its only segment, a backup would look like a new folder. The check after the replay notices that.
+    // A backup that has lost its only segment looks like a new data directory here. The check after the replay catches
+    // that case.
     check_first(listing, first, &skipped)?;
 
     let mut scan = Scan::new(files, first, newest, threads);
@@ -279,7 +280,8 @@ pub(crate) fn current_end(
         let breaks = scan.replay(&mut |_| {})?;
         Ok::<_, OpenError>((scan.chain.end(), scan.check_end(breaks)))
     };
-    // A group after the end proves damage, unless the broker has written it meanwhile: then the end has moved.
+    // A group beyond the end indicates damage, unless the broker wrote it during the scan. In that case, a second scan
+    // finds a later end.
     match scan_to_end()? {
         (end, Err(damage)) if scan_to_end()?.0 == end => Err(damage),
         (end, _) => Ok(end),
@@ -342,7 +344,7 @@ fn check_first(listing: &Listing, first: u64, skipped: &[DamagedSnapshot]) -> Re
     Err(OpenError::Missing { file, why: why.to_owned() })
 }
 
-/// Continues a log in a folder. An archive comes with the chain of the groups that it has.
+/// Resumes a log in a data directory. `archive` includes the chain of groups that are already archived.
 fn begin(
     Recovery { mut scan, skipped, recovery }: Recovery,
     listing: &Listing,
@@ -447,8 +449,8 @@ fn load_history(core: &LogCore) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// Puts the segment of the opening group into use, unless the log has `used` a part of it, and takes those after it out
-/// of use. Returns how many of its bytes are allocated.
+/// Prepares the segment for the opening group, or resumes it if the log has already `used` part of it, and sets aside
+/// all later segments. Returns how many of its bytes are allocated.
 fn prepare_segment(
     files: &SegmentFiles,
     number: u64,

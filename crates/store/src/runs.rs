@@ -49,8 +49,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Runs whose header and footer are checked when the log is opened. Those of the others are checked by the first read.
-const CHECKED: usize = 128;
+/// How many runs have their header and footer checked when the log is opened. The rest are checked on first read.
+const MAX_CHECKED_RUNS: usize = 128;
 
 /// What a run was written with, according to its footer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,8 +70,8 @@ pub struct Runs {
     queue: Option<Arc<dyn FreeQueue>>,
     /// The numbers that new runs may have.
     numbers: Range<u64>,
-    /// The next of those numbers, if the leader has reserved them. Each job counts for itself, because a replica may
-    /// run several at once and in any order.
+    /// The next of those numbers, if the leader has reserved them. Each job has its own counter, because a replica may
+    /// run several jobs at once and in any order.
     next_reserved: Option<Arc<AtomicU64>>,
 }
 
@@ -103,7 +103,7 @@ impl Runs {
         self.files.list()
     }
 
-    /// A number that no run had since the folder was opened.
+    /// A run number that has not been used since the data directory was opened.
     pub fn next_number(&self) -> u64 {
         self.next_reserved.as_ref().map_or_else(|| self.files.next_number(), |next| next.load(Relaxed))
     }
@@ -119,7 +119,7 @@ impl Runs {
         Runs { next_reserved: Some(Arc::new(numbers.start.into())), numbers, ..self }
     }
 
-    /// Makes a run readable and removable that another node has written, or may have written.
+    /// Registers a run that another node has written, or may have written, so that it can be read and removed.
     pub fn add(&self, number: u64) {
         self.files.add(number);
     }
@@ -240,8 +240,9 @@ impl Runs {
         part::extent(part)
     }
 
-    /// Checks after a replay that all runs exist to which the state refers, and removes all others. Returns the numbers
-    /// of the removed ones. A damaged run is no error here, but a foreign one or one of a newer format is.
+    /// After a replay, checks that every run referenced by the state exists, and removes all others. Returns the
+    /// numbers of the removed runs. A damaged run is not an error here, but one from another log or in a newer format
+    /// is.
     pub fn settle(&self, referenced: &BTreeSet<u64>) -> Result<Vec<u64>, OpenError> {
         let found: BTreeSet<u64> = self.list().into_iter().collect();
         if let Some(missing) = referenced.difference(&found).next() {
@@ -249,7 +250,7 @@ impl Runs {
             return Err(OpenError::Missing { file: run_name(*missing), why });
         }
         // A takeover must not wait for hundreds of requests.
-        let checked = if self.files.blobs.is_remote() { 0 } else { CHECKED };
+        let checked = if self.files.blobs.is_remote() { 0 } else { MAX_CHECKED_RUNS };
         for number in referenced.iter().rev().take(checked) {
             self.check_at_start(*number)?;
         }

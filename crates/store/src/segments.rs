@@ -198,8 +198,7 @@ impl SegmentStore {
             }
             ReadMode::Blocking | ReadMode::NonBlocking => {}
         }
-        // The file of a freed segment may be in use for another segment: the bytes count only if the segment is still
-        // in use.
+        // A freed segment's file may have been reused, so the bytes are only valid if the segment is still live.
         match self.files.is_live(number) {
             true => Ok(()),
             false => Err(io::Error::new(io::ErrorKind::NotFound, "the segment was freed")),
@@ -299,8 +298,8 @@ impl GroupStore for SegmentStore {
         let is_whole = preparation.allocated == segment_end;
         let allocation = preparation.allocated - geometry.start_of(preparation.prepared);
         let for_small_records = if is_whole { allocation / 2 } else { allocation / 4 };
-        // An entry that does not fit into the rest of a segment begins in the next one: the rest is lost, less than the
-        // entry.
+        // Count the bytes twice: an entry that does not fit starts in the next segment and wastes the rest of this one,
+        // which is less than the entry's size.
         let needed = for_small_records.saturating_add(bytes.saturating_mul(2));
         let half_used = preparation.allocated.saturating_sub(end) < needed;
         let level = if preparation.out_of_space && half_used {
@@ -358,7 +357,7 @@ impl GroupStore for SegmentStore {
     }
 
     fn maintain(&self, log: &dyn LogProgress) -> Result<MaintenanceStep, LogFailure> {
-        // First, so that a new segment does not take its space.
+        // Adjust the reserves first, so that a new segment does not take their space.
         let lacks_space = self.reserves.adjust();
         if lacks_space
             && self.files.remove_spare().map_err(|error| failure(0, "removing a spare of", error))?

@@ -29,8 +29,8 @@ impl Log {
         self.core.bundler().map(Bundler::next_check)
     }
 
-    /// The last check that has found no successor. [`crate::Callbacks::on_durable`] is called after each that replies
-    /// may wait for.
+    /// The last check that found no successor. [`crate::Callbacks::on_durable`] is called after every check that
+    /// responses may be waiting for.
     pub fn confirmed_check(&self) -> u64 {
         self.core.bundler().map_or(0, Bundler::confirmed_check)
     }

@@ -41,7 +41,8 @@ impl LogCore {
     /// Returns whether more work may be due at once.
     pub(crate) fn work_on_bucket(self: &Arc<Self>) -> bool {
         let Some(epoch) = self.remote.as_ref().map(Remote::epoch) else { return false };
-        // The WAL may be failing over, and this node may not live to check the new primary.
+        // The WAL may be failing over. Record how far the log got, in case this node dies before it can check the new
+        // primary.
         if self.slot_store().is_some_and(|store| !store.holds_lease()) && self.check_claim().is_ok() {
             self.note_reached();
         }
@@ -74,7 +75,7 @@ impl LogCore {
         Ok(deletes)
     }
 
-    /// The bucket must have the records that released an object before it loses the object.
+    /// The records that release an object must be in the bucket before the object is deleted.
     fn prepare_deletion(&self) -> Result<(), WriteError> {
         self.update_bucket()?;
         self.check_claim()
@@ -90,8 +91,8 @@ impl LogCore {
         Ok(())
     }
 
-    /// Requests one more page of each listing of what earlier leaders have left, so that neither deletions nor a stop
-    /// wait for the end of a long one. Returns whether pages remain.
+    /// Advances the listings of objects left by earlier leaders, one page at a time, so that a long listing delays
+    /// neither deletions nor shutdown. Returns whether pages remain.
     fn continue_listings(self: &Arc<Self>, epoch: &Epoch) -> io::Result<bool> {
         let knows_runs = self.continue_run_listing(epoch)?;
         let knows_log = epoch.continue_full_listing()?

@@ -49,7 +49,7 @@ impl LogReader {
         Some(self.core.remote.as_ref()?.epoch().client.bucket.properties().throttled_requests)
     }
 
-    /// The number of slots that this leader has written; none unless each of them costs a reader a request.
+    /// The number of slots that this leader has written. `None` unless readers need one request per slot.
     pub fn written_slots(&self) -> Option<u64> {
         self.core.slot_store()?.written_slots()
     }
@@ -59,17 +59,18 @@ impl LogReader {
         self.core.archive().map(|archive| self.core.durable().saturating_sub(archive.end()))
     }
 
-    /// The durable bytes of the log that only the WAL has; none unless this node leads one.
+    /// The durable log bytes that exist only in the WAL. `None` unless this node is a leader with a WAL.
     pub fn wal_lag(&self) -> Option<u64> {
         self.core.bundler().map(|bundler| self.core.durable().saturating_sub(bundler.end()))
     }
 
-    /// None unless this node leads a WAL, and a working bucket cannot keep up with one upload at a time.
+    /// How far the bucket's copy of the WAL is behind. `None` unless this node is a leader with a WAL and the bucket is
+    /// working.
     pub fn wal_backlog(&self) -> Option<CopyBacklog> {
         self.core.bundler()?.backlog()
     }
 
-    /// The released objects that the bucket has not deleted when asked to; none without a bucket.
+    /// The number of released objects whose deletion has failed. `None` without a bucket.
     pub fn undeleted_objects(&self) -> Option<u64> {
         Some(self.core.remote.as_ref()?.epoch().deletions.failed_count())
     }
@@ -79,7 +80,7 @@ impl LogReader {
         Some(self.core.slot_store()?.epoch.first.claim.epoch)
     }
 
-    /// For how long the oldest write has waited for the WAL; none unless this node leads one.
+    /// How long the oldest write has been waiting for the WAL. `None` unless this node is a leader with a WAL.
     pub fn wal_stall(&self) -> Option<std::time::Duration> {
         self.core.bundler().and(self.core.slot_store()).map(|store| store.stall())
     }

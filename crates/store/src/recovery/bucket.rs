@@ -39,18 +39,20 @@ pub struct LogFollower {
     last_slot_read: Duration,
     /// The last time at which this node knew that it had read all slots.
     last_at_end: Option<Duration>,
-    /// A slot that no lost object can have occupied, so a claim of it needs no further check.
+    /// A slot that is confirmed to be the end of the log rather than a lost object, so it can be claimed without
+    /// further checks.
     confirmed_end: Option<Slot>,
     may_claim: bool,
     handicap: Duration,
     has_session: bool,
     /// The follower has found the next slot free at least once.
     has_seen_end: bool,
-    /// It has seen a leader write after that, or has had a session. So its WAL is not an idle copy of the real one.
+    /// Whether the follower has seen a leader write since then, or has had a session. Either proves that its WAL is not
+    /// an idle copy of the real one.
     has_seen_leader: bool,
     /// The last slot for which the leader got more time.
     excused: Option<Slot>,
-    /// The snapshots, which are listed during the last claim.
+    /// The snapshot listing that was started in parallel with the last claim.
     listing: Option<JoinHandle<std::io::Result<Vec<Object>>>>,
     /// The position of the last seal that was read, or 0.
     epoch_start: LogPosition,
@@ -124,8 +126,8 @@ impl LogFollower {
         })
     }
 
-    /// Whether the follower continues after this error. A store that fails does not end a replica by itself, because
-    /// all nodes may share the fault, and the replica still serves consumers (C-46).
+    /// Whether the follower can continue after this error. A store failure alone does not stop a replica, because all
+    /// nodes may be affected and the replica can still serve consumers (C-46).
     pub fn outlast(&mut self, error: &OpenError) -> bool {
         let continues = matches!(error, OpenError::Bucket(_));
         if continues {
@@ -167,7 +169,8 @@ impl LogFollower {
         }
     }
 
-    /// If the claim succeeds, the log has ended before this listing, which so has the newest snapshot.
+    /// Lists the snapshots in parallel with the claim. If the claim succeeds, the log ended before the listing began,
+    /// so the listing includes the newest snapshot.
     fn begin_listing(&mut self) {
         let client = self.bucket.client.clone();
         let thread = std::thread::Builder::new().name("ottla-list".to_owned());
@@ -176,8 +179,8 @@ impl LogFollower {
             .flatten();
     }
 
-    /// A database that has kept this node waiting has kept the leader waiting too. The leader gets the time to find it
-    /// again, once for each slot, so that a failover does not also cut the connections of clients.
+    /// If the database stalled this node, it stalled the leader too. The leader gets extra time to reconnect, once per
+    /// slot, so that a database failover does not also cause a takeover that disconnects clients.
     fn excuse_outage(&mut self, slot: Slot, begun: Duration) {
         let now = self.bucket.client.clock.now();
         // A long outage also ends the session.
@@ -189,7 +192,7 @@ impl LogFollower {
         }
     }
 
-    /// Takes the durable end that the leader has reported last. None without a session.
+    /// Records the durable end that the leader last reported. Pass `None` if there is no session.
     pub fn set_reported(&mut self, end: Option<LogPosition>) {
         self.has_session = end.is_some();
         self.has_seen_leader |= self.has_session;
@@ -239,8 +242,8 @@ impl LogFollower {
         LogPosition(self.scan.follower.slot().position)
     }
 
-    /// After [`FollowStep::Advanced`]: whether the state is whole, and only the newest slots of a leader that still
-    /// writes remain. A follower of a busy leader may never get [`FollowStep::AtEnd`].
+    /// After [`FollowStep::Advanced`], tells whether the state is complete and only an active leader's newest slots
+    /// remain. A follower of a busy leader may never get [`FollowStep::AtEnd`].
     pub fn is_near_end(&self) -> bool {
         self.scan.is_near_end() && self.scan.follower.has_leader()
     }
@@ -250,8 +253,8 @@ impl LogFollower {
         self.scan.reader.remaining_slots()
     }
 
-    /// Whether everything was read that a leader has reported as durable. The report of a leader whose epoch is sealed
-    /// does not count, because its successor may have written more.
+    /// Whether the follower has read everything that a leader reported as durable. A report from a sealed epoch does
+    /// not count, because the successor may have written more.
     pub fn has_reached(&self, reported: LogPosition) -> bool {
         self.epoch_start < reported && reported <= self.end()
     }
@@ -264,10 +267,10 @@ impl LogFollower {
         if !self.scan.follower.has_leader() {
             return if self.handicap.is_zero() { Duration::ZERO } else { time_until(Duration::ZERO) };
         }
-        // A crash closes the session. With an open one the leader is more often slow than lost, and a takeover would
-        // cost its clients more than the wait.
+        // A crash closes the session. While it is open, the leader is more likely slow than dead, and a takeover would
+        // cost its clients more than waiting does.
         let timing = if self.has_session { Timing::BUCKET } else { self.bucket.timing() };
-        // A leader that writes to the original of this WAL shows itself in the bucket meanwhile (C-45).
+        // If this WAL is a copy, the leader on the original stores a bundle in the bucket during this wait (C-45).
         let may_be_copy = self.bucket.client.bucket.has_wal() && !self.has_seen_leader;
         time_until(if may_be_copy { Timing::BUNDLE_SILENCE } else { timing.takeover_after })
     }

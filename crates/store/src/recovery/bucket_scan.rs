@@ -15,7 +15,7 @@ use ottla_disk_format::slots::{
 };
 use ottla_disk_format::{GROUP_HEADER, Identity, peek_group};
 
-/// The object before a snapshot is first looked for within this many bytes of log, which one page of a listing covers.
+/// How far back the first search for the object before a snapshot goes. One listing page covers this much log.
 const NEAR_SNAPSHOT_BYTES: u64 = 1 << 20;
 
 pub(crate) struct BucketScan {
@@ -28,7 +28,7 @@ pub(crate) struct BucketScan {
     pub(crate) snapshot: Option<u64>,
     /// The snapshots, or the notes of a WAL, show that the log reaches this position.
     proven: u64,
-    /// A leader has reported that the log reaches this position. None if the scan takes what a WAL still has.
+    /// The position that a leader has reported the log to reach. `None` if the scan accepts whatever is left in a WAL.
     pub(super) reported: Option<u64>,
     pub(crate) records: u64,
     /// The position and the checksum of the last group.
@@ -44,7 +44,8 @@ impl BucketScan {
         Ok(BucketScan { proven: read_reached(client, scan.proven)?, ..scan })
     }
 
-    /// Also reads a log whose WAL has lost its end. Returns the position that the log is known to have reached.
+    /// Like `new`, but also accepts a WAL that has lost the end of the log. Returns the scan and the position that the
+    /// log is known to have reached.
     pub(crate) fn of_remainder(
         client: &Client,
         found: BucketIdentity,
@@ -134,7 +135,7 @@ impl BucketScan {
         self.follower.slot().position >= self.proven
     }
 
-    /// Whether the state is whole, and only slots remain that were written during the scan.
+    /// Whether the state is complete, and the only remaining slots were written during the scan.
     pub(crate) fn is_near_end(&self) -> bool {
         self.reader.is_near_end() && self.has_whole_snapshot()
     }
@@ -151,8 +152,8 @@ impl BucketScan {
         }
     }
 
-    /// A lost object looks like the end of the log. A snapshot, a later epoch, or a later group that calls the slot
-    /// durable shows the difference, and the log must then not be sealed there.
+    /// A lost object looks like the end of the log, but the log must not be sealed there. The loss is revealed by a
+    /// snapshot, a later epoch, or a later group that records the slot as durable.
     fn check_end(&mut self, end: Slot) -> Result<(), OpenError> {
         let later = list_slots(&self.client, LOG_FOLDER, &end.key())?;
         let was_written = match later.last() {
@@ -160,7 +161,7 @@ impl BucketScan {
             Some(last) if last.is_seal() || last.slot.claim != end.claim => true,
             Some(last) => {
                 let header = self.client.read(&last.slot.key(), Some(0..GROUP_HEADER as u64))?;
-                // The groups of an archive say what was durable on the disk. Only their number proves something.
+                // In an archive, `durable` refers to the disk, so only the number of later slots counts as evidence.
                 let is_durable = peek_group(&header).is_ok_and(|header| header.durable > end.position);
                 later.len() >= MAX_IN_FLIGHT || (is_durable && self.found.usage == Usage::Log)
             }
@@ -215,7 +216,7 @@ fn list_from_snapshot(
     snapshot: Slot,
     damaged: &[u64],
 ) -> Result<Vec<SlotObject>, OpenError> {
-    // An object lies in one segment, and its slot may be named after a position in the segment before.
+    // An object lies within one segment, but its slot may be named after a position in the previous segment.
     let farthest = 2 * identity.geometry.segment_size();
     for distance in [NEAR_SNAPSHOT_BYTES.min(farthest), farthest] {
         let earliest = snapshot.position.checked_sub(distance);

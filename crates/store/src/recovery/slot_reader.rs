@@ -8,12 +8,12 @@ use ottla_disk_format::slots::{Excerpt, LOG_FOLDER, Request, Response, Slot, Slo
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 
-/// After this many occupied slots in a row, a listing finds the next ones.
+/// After this many occupied slots in a row, the reader lists the following ones.
 const LIST_AFTER_SLOTS: u32 = 8;
 /// A listing of at most this many slots shows that the follower is near the end of the log.
 const NEAR_END_SLOTS: usize = 32;
 const PREFETCH_BYTES: u64 = 32 << 20;
-/// Most slots are small, so latency limits their download. It uses this multiple of the client's threads.
+/// Most slots are small, so downloads are latency-bound. The client's parallelism is multiplied by this factor.
 const THREAD_FACTOR: usize = 4;
 const SLOTS_PER_THREAD: usize = 4;
 
@@ -31,7 +31,7 @@ pub(super) struct SlotReader {
     received: BTreeMap<Slot, Excerpt>,
     /// Whether the last response came from `prefetched`.
     was_prefetched: bool,
-    /// The snapshots, listed after the download of `prefetched`. So they confirm every seal in it (C-10).
+    /// The snapshot listing taken after `prefetched` was downloaded, which confirms every seal in it (C-10).
     snapshots_after_prefetch: Option<Response>,
 }
 
@@ -68,13 +68,13 @@ impl SlotReader {
         self.slots_in_a_row = 0;
     }
 
-    /// Takes slots in the place of a listing. A wrong one only costs a request.
+    /// Uses these slots instead of a listing. A wrong one only costs an extra request.
     pub(super) fn set_next_slots(&mut self, slots: impl Iterator<Item = SlotObject>) {
         self.listed = slots.collect();
         self.slots_in_a_row = 0;
     }
 
-    /// Takes durable groups from the leader in the place of a download.
+    /// Stores durable groups that the leader has sent, so that they need not be downloaded.
     pub(super) fn add_received(&mut self, slot: Slot, content: Excerpt) {
         self.client.bucket.note_durable(Object { key: slot.key(), size: content.size() });
         self.received.insert(slot, content);

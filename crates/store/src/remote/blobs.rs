@@ -31,7 +31,7 @@ pub(crate) struct BucketBlobs {
     client: Client,
     /// None for a node that does not lead: it writes no snapshot, and deletes nothing.
     epoch: Option<Arc<Epoch>>,
-    /// By the name that the blob would have in a folder.
+    /// Keyed by the name that the blob would have in a data directory.
     objects: Arc<Mutex<BTreeMap<String, Object>>>,
 }
 
@@ -47,8 +47,8 @@ impl BucketBlobs {
         Ok(BucketBlobs::of_listing(client, None, client.list(SNAPSHOT_FOLDER, "")?))
     }
 
-    /// A leader leaves out the blobs of later epochs: it may be deposed already, and would delete its successor's runs
-    /// as orphans (C-30).
+    /// A leader ignores the blobs of later epochs. It may already be deposed, and would otherwise delete its
+    /// successor's runs as orphans (C-30).
     pub(crate) fn of_listing(
         client: &Client,
         epoch: Option<Arc<Epoch>>,
@@ -88,7 +88,7 @@ impl BucketBlobs {
         Ok(found)
     }
 
-    /// A snapshot is read twice and in small pieces, so it is downloaded.
+    /// Snapshots are downloaded in full, because they are read twice and in small pieces.
     fn open_object(&self, object: Object) -> io::Result<Arc<dyn Blob>> {
         let content = object
             .key
@@ -153,7 +153,7 @@ impl BlobStore for BucketBlobs {
     fn delete_durably(&self, name: &str) -> io::Result<()> {
         let object = self.objects.lock().get(name).cloned();
         let keys = [object.ok_or_else(|| not_found(name))?.key];
-        // Only a missing blob may look like `NotFound`.
+        // Wrap the error, because `NotFound` must only ever mean that the blob is missing.
         self.epoch()?.client.retry(|bucket| bucket.delete(&keys)).map_err(io::Error::other)?;
         self.objects.lock().remove(name);
         Ok(())
@@ -175,7 +175,7 @@ impl RunListing {
         RunListing { blobs, pages: PagedListing::new(RUN_FOLDER, "") }
     }
 
-    /// Requests the next page, and returns the numbers of the runs after the last one.
+    /// Requests the next page. After the last page, returns the run numbers.
     pub(crate) fn advance(&mut self) -> io::Result<Option<BTreeSet<u64>>> {
         let BucketBlobs { client, epoch, objects } = &self.blobs;
         let Some(listing) = client.advance(&mut self.pages)? else { return Ok(None) };
@@ -191,7 +191,7 @@ impl RunListing {
 struct ObjectWriter {
     blobs: BucketBlobs,
     name: String,
-    /// The same run, from an import that was interrupted. Nothing is uploaded then.
+    /// The same run, if an interrupted import has already stored it. In that case, nothing is uploaded.
     existing: Option<Object>,
     /// Its size does not count the buffer.
     object: Object,

@@ -1,7 +1,7 @@
 //! The leader of a WAL copies its slots to the bucket (C-44), and checks there that it still leads (C-45).
 //!
-//! The bundles have the record that releases an object before the object is deleted, and all of the log up to a
-//! snapshot before that is written. So the bucket alone is always a whole log.
+//! An object is deleted only after the record that releases it has been bundled, and a snapshot is written only after
+//! the log up to it has been bundled. The bucket alone therefore always holds a complete log.
 
 use super::bundles::{assemble_bundle, list_bundles, slots_between, stage_bundle, write_bundle};
 use super::claims::is_last_claim;
@@ -27,7 +27,7 @@ pub(crate) struct Bundler {
     is_listed: AtomicBool,
     /// The bundles that may exist.
     stored: Mutex<BTreeSet<BundleName>>,
-    /// Until `stored` has the bundles of earlier epochs.
+    /// `Some` until the bundles of earlier epochs have been added to `stored`.
     full_listing: Mutex<Option<PagedListing>>,
     /// When the last bundle was begun. One thread at a time writes bundles, and holds this lock.
     last_begun: Mutex<Option<Duration>>,
@@ -69,12 +69,12 @@ impl Bundler {
         self.end.load(SeqCst)
     }
 
-    /// Whether copying needs no commit of the WAL.
+    /// Whether the earlier slots have been listed, after which copying does not depend on a WAL commit.
     pub(crate) fn is_listed(&self) -> bool {
         self.is_listed.load(SeqCst)
     }
 
-    /// Returns true once in each interval, and whenever much is waiting.
+    /// Returns true once per interval, and whenever the backlog is large.
     pub(crate) fn begin_round(&self) -> bool {
         let now = self.epoch.client.clock.now();
         let mut next = self.next_round.lock();
@@ -104,7 +104,7 @@ impl Bundler {
         }
     }
 
-    /// Uploads consecutive bundles at once. They become visible in their order, so the bucket's log never has a gap.
+    /// Uploads consecutive bundles in parallel. They become visible in order, so the bucket's log never has a gap.
     fn store(
         &self,
         bundles: &[Vec<SlotObject>],
@@ -130,7 +130,8 @@ impl Bundler {
         Ok(())
     }
 
-    /// Returns the time. The bundle of a history that has lost would make the other one look incomplete.
+    /// Checks the claim unless a bundle was begun within `BUNDLE_LEASE`, and returns the current time. If a node on a
+    /// copy of the WAL has taken over, another bundle from this leader would make that node's log look incomplete.
     fn begin_bundle(&self, last_begun: Option<Duration>) -> Result<Duration, WriteError> {
         let clock = &self.epoch.client.clock;
         if last_begun.is_none_or(|time| clock.now() > time + Timing::BUNDLE_LEASE) {
@@ -173,7 +174,8 @@ impl Bundler {
             let bundles = list_bundles(client, position)?.into_iter().filter(|name| self.is_inherited(*name));
             io::Result::Ok(bundles.map(|name| name.end).rfind(|end| *end <= first.position))
         };
-        // The bundles reach every snapshot, so neither listing needs the history. But older versions wrote none.
+        // Bundles always extend to the newest snapshot, so both listings can skip the history. The fallback is for logs
+        // written by older versions, which have no bundles.
         let floor = self.snapshot.map(|slot| Slot { position: slot.position.saturating_sub(1), ..slot });
         let recent_end = floor.map(|floor| last_end_after(floor.position)).transpose()?.flatten();
         let (after, end) = match floor.zip(recent_end) {
@@ -191,8 +193,8 @@ impl Bundler {
         name.writer.epoch <= self.epoch.first.claim.epoch
     }
 
-    /// Requests the next page of all bundles, and returns whether they are known. After the last page, it schedules the
-    /// deletion of those whose segments are gone.
+    /// Requests the next page of the bundle listing, and returns whether the listing is complete. After the last page,
+    /// it schedules the deletion of bundles whose segments are gone.
     pub(crate) fn continue_full_listing(&self) -> io::Result<bool> {
         assert!(self.epoch.is_fully_indexed(), "a segment that is not listed yet would count as gone");
         let mut listing = self.full_listing.lock();
@@ -230,7 +232,7 @@ impl Bundler {
         self.checks.load(SeqCst) + 1
     }
 
-    /// No other node has acknowledged anything before this check began.
+    /// The number of the last successful check. No other node had acknowledged anything when that check began.
     pub(crate) fn confirmed_check(&self) -> u64 {
         self.confirmed_check.load(SeqCst)
     }

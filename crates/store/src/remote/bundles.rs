@@ -40,7 +40,8 @@ pub(super) fn assemble_bundle(
     in_memory: &dyn Fn(SlotObject) -> Option<Bytes>,
 ) -> io::Result<Bytes> {
     let known = Vec::from_iter(slots.iter().map(|object| in_memory(*object)));
-    // A demoted primary may have another seal of the same size. Only a whole read proves that a row is replicated.
+    // Seals are read without a range, because only such a read proves that a row is replicated. A demoted primary may
+    // hold a different seal of the same size.
     let read = |object: &SlotObject| ObjectRead {
         key: object.slot.key(),
         range: (!object.is_seal()).then_some(0..object.size),
@@ -72,7 +73,7 @@ pub(super) fn write_bundle(client: &Client, name: BundleName, bytes: &Bytes) -> 
     })
 }
 
-/// Bundles what the bucket lacks of a log that no leader writes.
+/// Bundles the slots that the bucket is still missing, for a log with no running leader.
 pub(crate) fn bundle_stopped_log(client: &Client, geometry: Geometry, end: Slot) -> io::Result<()> {
     let slots = slots_between(client, "", bundled_end(client, 0)?, end)?;
     let mut rest = &slots[..];

@@ -1,7 +1,7 @@
 //! Writes and reads the data objects of a cluster.
 //!
-//! Most readers want the newest batches, and different ones of the same object. So the objects that records have
-//! referred to last are read whole, once, and kept in memory. Of older objects only the wanted ranges are read.
+//! Most readers want the newest batches, often different ones from the same object. The most recently referenced
+//! objects are therefore downloaded once, in full, and cached. For older objects, only the requested ranges are read.
 
 use crate::medium::{ReadMode, not_found};
 use bytes::Bytes;
@@ -18,7 +18,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// Two batches of an object are read by one request if at most this many bytes lie between them.
-const MAX_GAP: u64 = 256 << 10;
+const MAX_GAP_BYTES: u64 = 256 << 10;
 
 /// The data objects of one log.
 pub struct DataObjects {
@@ -93,7 +93,7 @@ impl DataObjects {
         }
     }
 
-    /// Whether the slots lie in a second store, which bulk should bypass.
+    /// Whether the slots are kept in a WAL, which bulk traffic should bypass.
     pub fn has_wal(&self) -> bool {
         self.client.bucket.has_wal()
     }
@@ -102,7 +102,8 @@ impl DataObjects {
     /// Blocks.
     ///
     /// # Errors
-    /// The batches exceed [`crate::OBJECT_CAPACITY`], or the object may not exist: nothing may refer to it (C-22).
+    /// The batches exceed [`crate::OBJECT_CAPACITY`], or the upload was not confirmed. The object may then not exist,
+    /// so nothing may refer to it (C-22).
     pub fn create(&self, number: u64, batches: &[&[u8]]) -> io::Result<Vec<ObjectAddress>> {
         let (bytes, addresses) = encode(self.log_id, number, batches).ok_or(io::ErrorKind::FileTooLarge)?;
         let key = key(number);
@@ -125,7 +126,7 @@ impl DataObjects {
         self.cache.lock().note(address.object(), address.offset() + u64::from(size));
     }
 
-    /// The bytes of those of the batches that are in data objects, in their order and as clients see them.
+    /// Reads the batches that are in data objects, and skips the rest. Returns them in order, as clients see them.
     pub(crate) fn read(
         &self,
         batches: &[&StoredBatch],
@@ -138,7 +139,7 @@ impl DataObjects {
         }
         wanted.sort_unstable_by_key(|one| (one.object, one.range.start));
         let is_near = |one: &WantedBatch<'_>, next: &WantedBatch<'_>| {
-            one.object == next.object && next.range.start <= one.range.end + MAX_GAP
+            one.object == next.object && next.range.start <= one.range.end + MAX_GAP_BYTES
         };
         let mut results = vec![Bytes::new(); wanted.len()];
         let mut missing = Vec::new();
@@ -215,7 +216,7 @@ impl DataObjects {
             let found =
                 bytes.get((range.start - start) as usize..(range.end - start) as usize).unwrap_or_default();
             if !BatchHead::read(found).is_ok_and(|head| head.size == found.len() && head.matches(found)) {
-                // The damage may have happened on the way from the store.
+                // Drop the cached copy, because the damage may have happened in transit.
                 if let Some((content, _)) = self.cache.lock().objects.get_mut(object) {
                     *content = Content::default();
                 }

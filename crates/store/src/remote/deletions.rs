@@ -31,7 +31,7 @@ impl Deletions {
         Deletions { client, delay, queues: Mutex::default() }
     }
 
-    /// The delay lets reads finish that have begun, here or in `ottla restore` (C-29).
+    /// The delay lets in-flight reads finish, both here and in `ottla restore` (C-29).
     pub(crate) fn schedule(&self, keys: impl IntoIterator<Item = String>) {
         let due = self.client.clock.now() + self.delay;
         self.queues.lock().scheduled.extend(keys.into_iter().map(|key| (due, key)));

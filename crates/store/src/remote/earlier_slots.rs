@@ -9,9 +9,9 @@ use ottla_disk_format::slots::{Claim, Inventory, LOG_FOLDER, Slot};
 use std::io;
 use std::sync::atomic::Ordering::SeqCst;
 
-/// The object of a position is first looked for within this many bytes before it, which one page covers.
+/// How far back the first search for a position's object goes. One listing page covers this much log.
 const NEAR_BYTES: u64 = 1 << 20;
-/// The writer waits for the index while this many objects are added.
+/// The number of objects that are added per lock acquisition, since holding the index lock blocks the writer.
 const OBJECTS_PER_LOCK: usize = 1000;
 
 impl Epoch {
@@ -26,9 +26,9 @@ impl Epoch {
             return Ok(());
         }
         let _only_one = self.extending_index.lock();
-        // A database has no pages, so looking for the right epoch would take as long as listing everything.
+        // Database listings are not paginated, so finding the right epoch would take as long as listing everything.
         if !self.client.bucket.has_database() {
-            // An object lies in one segment, and its slot may be named after a position in the segment before.
+            // An object lies within one segment, but its slot may be named after a position in the previous one.
             for distance in [NEAR_BYTES, 2 * self.identity.geometry.segment_size()] {
                 if !is_covered() {
                     self.list_after(position.saturating_sub(distance))?;
@@ -49,8 +49,9 @@ impl Epoch {
         Ok(())
     }
 
-    /// Keys begin with the claim, so a listing from a position has to know it. Seals are never deleted, so every epoch
-    /// shows how far it reaches. If a store's pages are unsorted, the result may be too late, which only costs time.
+    /// Keys begin with the claim, so listing from a position requires knowing its claim. Seals are never deleted, so
+    /// the keys of each epoch show how far it extends. If a store returns unsorted pages, the result may be a later
+    /// claim than the right one, which only costs time.
     fn earliest_claim_after(&self, position: u64) -> io::Result<Claim> {
         let mut earliest = self.first.claim;
         while let Some(epoch) = earliest.epoch.checked_sub(1) {

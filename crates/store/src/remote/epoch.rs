@@ -23,11 +23,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
 pub(crate) const RUNS_PER_EPOCH: u64 = 1_000_000_000;
 const MAX_NAMED_SLOTS: usize = 32;
-/// A leader sends this many slots to a replica at once, and none after this many bytes.
+/// The limits on how many slots, and how many bytes of content, a leader sends to a replica at once. The last slot may
+/// exceed the byte limit.
 const MAX_SENT_SLOTS: usize = 1024;
 const MAX_SENT_BYTES: u64 = 8 << 20;
 
-/// A slot that a leader names to a replica.
+/// A slot that a leader announces to a replica.
 #[derive(Clone, Debug)]
 pub struct NextSlot<C = Bytes> {
     /// The position in its key.
@@ -52,7 +53,7 @@ pub(crate) struct Epoch {
     pub(crate) first: Slot,
     /// The objects with groups, by the position of their first group.
     index: Mutex<BTreeMap<u64, SlotObject>>,
-    /// The index lacks no object from this position on. A takeover waits for no listing of the earlier ones.
+    /// The index is complete from this position on. A takeover does not wait for earlier objects to be listed.
     pub(super) indexed_from: AtomicU64,
     /// Held by the reader that lists earlier objects, so that the others wait for its result.
     pub(super) extending_index: Mutex<()>,
@@ -98,7 +99,7 @@ impl Epoch {
         Slot { position, ..self.first }
     }
 
-    /// The runs of this epoch have the numbers that follow, so no other leader uses them (C-30).
+    /// This epoch's run numbers start after this base, so no other leader uses them (C-30).
     pub(crate) fn run_base(&self) -> u64 {
         u64::from(self.first.claim.epoch) * RUNS_PER_EPOCH
     }
@@ -137,8 +138,8 @@ impl Epoch {
         Err(failure(error.to_owned()))
     }
 
-    /// With a WAL: notes in the bucket that the log is durable up to a position. The log of a deposed leader may not be
-    /// the one that continues.
+    /// With a WAL, records in the bucket that the log is durable up to `position`. A deposed leader skips this, because
+    /// the cluster may have continued from a different copy of the log.
     pub(crate) fn note_reached(&self, position: u64) {
         if self.client.bucket.has_wal()
             && !self.is_deposed()
@@ -184,7 +185,8 @@ impl Epoch {
 
     /// Takes over what this node knew as a replica, so that its first reads as the leader need no listing.
     pub(crate) fn inherit(&self, replica: &Epoch) {
-        // Its listings add their objects before they lower this position, and one may be under way.
+        // Read this before copying the index: a listing may be in progress, and it adds its objects before it lowers
+        // this position.
         let indexed_from = replica.indexed_from.load(SeqCst);
         self.index.lock().append(&mut replica.index.lock().clone());
         // Zero is reserved for an index without gaps, but a replica forgets the segments that it does not need.
@@ -230,7 +232,7 @@ impl Epoch {
         Ok(pieces)
     }
 
-    /// The slots of this epoch from the start of `unread` on. The log is durable up to its end.
+    /// This epoch's slots from `unread.start` on. The log is durable up to `unread.end`.
     pub(crate) fn slots_from(
         &self,
         unread: Range<u64>,
@@ -238,8 +240,8 @@ impl Epoch {
         wants_content: bool,
     ) -> Vec<NextSlot> {
         let has_content = wants_content || self.client.bucket.has_wal();
-        // A replica files the contents under the epoch that it has reached. If a leader restarts at the same address,
-        // that may be an earlier one, until the replica has read this epoch's first slot from the store.
+        // A replica attributes the content to the epoch that it has reached. If a leader restarts at the same address,
+        // that can be an earlier epoch until the replica has read this epoch's first slot from the store.
         let is_in_epoch = unread.start > self.first.position;
         let mut room = if has_content && is_in_epoch { MAX_SENT_BYTES } else { 0 };
         let index = self.index.lock();
@@ -257,7 +259,8 @@ impl Epoch {
         self.segments_from(0)
     }
 
-    /// The segments that may be freed. The full listing would bring back an earlier one that is freed before its end.
+    /// The segments that may be freed. Earlier segments are excluded until the full listing finishes, because it would
+    /// add them back to the index.
     pub(crate) fn freeable_segments(&self) -> Vec<u64> {
         let own = self.identity.geometry.segment_of(self.first.position);
         self.segments_from(if self.is_fully_indexed() { 0 } else { own })

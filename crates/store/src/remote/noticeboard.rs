@@ -10,7 +10,7 @@ use ottla_bucket::{Client, ClockSkew};
 use std::io;
 
 const FOLDER: &str = "notice/";
-/// A cluster has a few notices for each node at most.
+/// A generous limit, since a cluster has at most a few notices per node.
 const MAX_NOTICES: usize = 1000;
 
 /// The name of a notice.

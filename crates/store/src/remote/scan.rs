@@ -12,7 +12,7 @@ use std::ops::Range;
 const ROUND_BYTES: usize = 32 << 20;
 /// A database answers a round with one statement.
 const DATABASE_ROUND_BYTES: usize = 4 << 20;
-/// A bucket takes as long for a small slot as for a large one, and a leader may write more than 100 a second.
+/// A bucket's latency is the same for small and large slots, and a leader may write more than 100 slots per second.
 const BUCKET_PARALLELISM: usize = 256;
 
 impl Epoch {

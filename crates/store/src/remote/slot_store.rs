@@ -26,7 +26,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// New data is refused while a slot has been in flight for this long, or while this many bytes wait for a slot.
+/// New data is rejected while a slot has been in flight for this long, or while more than `MAX_BACKLOG_BYTES` are
+/// waiting for a slot.
 const MAX_STALL: Duration = Duration::from_secs(10);
 const MAX_BACKLOG_BYTES: u64 = 128 << 20;
 
@@ -35,7 +36,7 @@ pub(crate) struct SlotStore {
     pub(crate) objects: Arc<DataObjects>,
     /// Only the leader of a WAL has one.
     pub(crate) bundler: Option<Bundler>,
-    /// Until a leader has listed the runs of earlier epochs.
+    /// `Some` until the leader has listed the runs of earlier epochs.
     pub(crate) run_listing: Mutex<Option<RunListing>>,
     heartbeat: Option<Duration>,
     rule: PacingRule,
@@ -216,7 +217,7 @@ impl GroupStore for Arc<SlotStore> {
     fn slot(&self, after: u64, len: usize) -> GroupSlot {
         let position = self.geometry().place_for(after, align_up(len as u64));
         let rest = (self.segment_end(position) - position) as usize;
-        // A small remainder of the segment would take one of the places in flight for a whole write.
+        // Absorb a small remainder of the segment, which would otherwise take up a whole in-flight write.
         GroupSlot { position, limit: if rest <= GROUP_CAP + GROUP_CAP / 2 { rest } else { GROUP_CAP } }
     }
 

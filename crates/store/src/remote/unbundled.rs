@@ -11,10 +11,10 @@ const PARALLEL_UPLOADS: usize = 8;
 const UPLOAD_TIME: Duration = Duration::from_millis(1500);
 const MIN_BUNDLE_BYTES: u64 = 256 << 10;
 const MAX_PARALLEL_BUNDLE_BYTES: u64 = 4 << 20;
-/// A shorter upload may show only the store's latency, so it cannot prove that the bandwidth is low.
+/// A shorter upload may be dominated by latency, so it does not prove that the bandwidth is low.
 const MIN_PROVING_TIME: Duration = Duration::from_secs(1);
-/// The bytes per second until an upload has shown more. A high guess would admit a backlog that takes long to copy.
-const ASSUMED_RATE: u64 = 2 << 20;
+/// The rate that is assumed until one is measured. A high guess would admit a backlog that takes a long time to copy.
+const ASSUMED_BYTES_PER_SECOND: u64 = 2 << 20;
 /// A bucket that has not finished an upload after this long counts as failing.
 const SILENCE: Duration = Duration::from_secs(10);
 
@@ -23,9 +23,9 @@ const SILENCE: Duration = Duration::from_secs(10);
 pub struct CopyBacklog {
     /// How long it takes to copy what only the WAL has.
     pub time: Duration,
-    /// What the bucket takes.
+    /// The estimated upload rate to the bucket.
     pub bytes_per_second: u64,
-    /// No upload has shown that rate yet.
+    /// Whether that rate is assumed rather than measured.
     pub is_guess: bool,
 }
 
@@ -39,7 +39,7 @@ struct Rate {
 
 impl Default for Rate {
     fn default() -> Rate {
-        Rate { bytes_per_second: ASSUMED_RATE, is_doubtful: true }
+        Rate { bytes_per_second: ASSUMED_BYTES_PER_SECOND, is_doubtful: true }
     }
 }
 
@@ -85,8 +85,8 @@ impl Unbundled {
         self.bytes -= self.sizes.extract_if(..=last, |_, _| true).map(|(_, size)| size).sum::<u64>();
     }
 
-    /// The bundles to upload next, from the slots before `end`. Several cost more requests than one, so there is only
-    /// one as long as that keeps up.
+    /// The bundles to upload next, from the slots before `end`. Parallel uploads cost more requests, so this returns a
+    /// single bundle as long as that keeps up.
     pub(super) fn next_bundles(&self, end: Slot, geometry: Geometry) -> Vec<Vec<SlotObject>> {
         let one_upload = self.rate_of_one_upload.bytes_per_upload();
         let (count, max_bytes) = if self.bytes > one_upload {
@@ -145,12 +145,12 @@ impl Unbundled {
         self.rate_of_one_upload.bytes_per_second = 0;
     }
 
-    /// Acknowledgements must not depend on a bucket that fails, so there is no backlog until it works again.
+    /// Reports no backlog while the bucket is failing, because acknowledgements must not depend on it.
     pub(super) fn backlog(&self, now: Duration) -> Option<CopyBacklog> {
         let is_silent = self.uploading_since.is_some_and(|since| now >= since + SILENCE);
         let bytes_per_second = self.total_rate.bytes_per_second;
         let time = Duration::from_millis(self.bytes.saturating_mul(1000) / bytes_per_second);
-        let is_guess = bytes_per_second == ASSUMED_RATE;
+        let is_guess = bytes_per_second == ASSUMED_BYTES_PER_SECOND;
         (!self.has_failed && !is_silent).then_some(CopyBacklog { time, bytes_per_second, is_guess })
     }
 }
@@ -162,7 +162,7 @@ mod tests {
     const MIB: u64 = 1 << 20;
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Slots of a mebibyte each, and the sizes of their next bundles in slots.
+    /// The number of slots in each of the next bundles. Each slot is 1 MiB.
     fn next_sizes(unbundled: &Unbundled) -> Vec<usize> {
         let end = Slot { position: u64::MAX, ..Slot::default() };
         let bundles = unbundled.next_bundles(end, Geometry::new(1 << 30).unwrap());

@@ -20,19 +20,19 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Freed segments whose files are kept for the next segments: always, and at most. Retention frees many segments at
-/// once, and a disk overwrites a file faster than it extends one.
+/// The bounds of the limit on spares: freed segment files that are kept for reuse. Retention frees many segments at
+/// once, and overwriting a file is faster than extending one.
 const SPARES: RangeInclusive<usize> = 2..=16;
-/// The log must have this many segments for each further spare.
+/// Within those bounds, one spare is kept for every this many live segments.
 const SEGMENTS_PER_SPARE: usize = 4;
-/// Bytes that new segments leave free, for snapshots that grow; at most a segment.
-const MARGIN: u64 = 16 << 20;
-/// The least bytes that are allocated of a segment.
-const FIRST_ALLOCATION: u64 = 2 << 20;
-/// With fewer free bytes on the disk, a segment is allocated at once.
-const PLENTY: u64 = 2 << 30;
-/// Open handles that are kept.
-const HANDLES: usize = 128;
+/// The space that new segments leave free for snapshots to grow into. It is capped at the segment size.
+const MARGIN_BYTES: u64 = 16 << 20;
+/// The minimum allocation for a segment.
+const MIN_ALLOCATION_BYTES: u64 = 2 << 20;
+/// With less free disk space than this, a segment is allocated in full rather than incrementally.
+const AMPLE_FREE_BYTES: u64 = 2 << 30;
+/// The maximum number of file handles that are kept open.
+const MAX_OPEN_HANDLES: usize = 128;
 /// The newest segments, which the writer may still write or sync.
 const WRITTEN_SEGMENTS: usize = 4;
 
@@ -63,7 +63,7 @@ impl SegmentTable {
         if self.live.get_mut(&number).is_some_and(|slot| slot.replace(Arc::clone(file)).is_none()) {
             self.opened.push_back(number);
         }
-        if self.opened.len() > HANDLES {
+        if self.opened.len() > MAX_OPEN_HANDLES {
             // The writer must not have to open its segment again, because that can fail.
             let newest = self.live.keys().nth_back(WRITTEN_SEGMENTS - 1).copied().unwrap_or(0);
             let oldest = self.opened.iter().position(|number| *number < newest);
@@ -123,24 +123,25 @@ impl SegmentFiles {
         table.leftover.extend(unused.into_keys());
     }
 
-    /// The bytes to allocate of a segment of which `used` are in use: at least twice as many, and all of them unless
-    /// the medium is a disk with plenty of space.
+    /// How many bytes to allocate for a segment with `used` bytes in use. On a disk with plenty of space, this is at
+    /// least twice `used`, up to the segment size. Otherwise it is the whole segment.
     pub(crate) fn allocation_for(&self, used: u64) -> u64 {
         let doubled = self.doubled(used);
         let whole = self.identity.geometry.segment_size();
-        let is_roomy = || self.is_disk() && self.medium.free_space().is_ok_and(|free| free >= PLENTY);
+        let is_roomy =
+            || self.is_disk() && self.medium.free_space().is_ok_and(|free| free >= AMPLE_FREE_BYTES);
         if doubled < whole && is_roomy() { doubled } else { whole }
     }
 
     fn doubled(&self, used: u64) -> u64 {
-        (2 * used).next_power_of_two().max(FIRST_ALLOCATION).min(self.identity.geometry.segment_size())
+        (2 * used).next_power_of_two().max(MIN_ALLOCATION_BYTES).min(self.identity.geometry.segment_size())
     }
 
     fn is_disk(&self) -> bool {
         !self.medium.is_memory() && matches!(self.medium.capacity(), Ok(Some(_)))
     }
 
-    /// Allocates more of a segment that has `allocated` bytes. Returns how many it has then.
+    /// Grows a segment that has `allocated` bytes, and returns its new allocation.
     pub(crate) fn grow(&self, number: u64, allocated: u64, used: u64) -> io::Result<u64> {
         let grow_to = |bytes: u64| {
             self.check_space(bytes.saturating_sub(allocated))?;
@@ -149,14 +150,14 @@ impl SegmentFiles {
         grow_to(self.allocation_for(used)).or_else(|_| grow_to(self.doubled(used)))
     }
 
-    /// The bytes that count as allocated of the segment in which a log continues after a start.
+    /// Returns how many bytes count as allocated in the segment where the log resumes after startup.
     pub(crate) fn resume(&self, number: u64, used: u64) -> u64 {
         let allocate = |bytes: &u64| self.segment(number).and_then(|file| file.allocate(*bytes)).is_ok();
         // On a full disk, the segment may have failed to double.
         let least = self.doubled((used + BLOCK) / 2);
         let sizes = self.is_disk().then(|| [self.allocation_for(used), self.doubled(used), least]);
-        // Some file systems refuse when they are full, also if the file has its space already. The broker must start
-        // then, so that records can be deleted.
+        // Some file systems fail an allocation when they are full, even if the file already has the space. The broker
+        // must still start, so that records can be deleted.
         sizes.into_iter().flatten().find(allocate).unwrap_or_else(|| match self.is_disk() {
             true => self.doubled(used),
             false => self.identity.geometry.segment_size(),
@@ -198,7 +199,8 @@ impl SegmentFiles {
             self.table().leftover.insert(number);
             return Ok(file);
         };
-        // Here a spare has no space of its own: it only takes what the segment lacks.
+        // With copy-on-write, overwriting a spare needs new space, so the spare only takes up room that the segment
+        // needs.
         if self.copies_on_write && self.check_space(self.identity.geometry.segment_size()).is_err() {
             self.medium.remove(&spare_name(spare))?;
             self.table().spares.remove(&spare);
@@ -219,7 +221,9 @@ impl SegmentFiles {
     }
 
     fn space_for(&self, bytes: u64) -> u64 {
-        bytes + self.identity.geometry.segment_size().min(MARGIN) + self.kept_free.load(Ordering::Relaxed)
+        bytes
+            + self.identity.geometry.segment_size().min(MARGIN_BYTES)
+            + self.kept_free.load(Ordering::Relaxed)
     }
 
     fn check_space(&self, bytes: u64) -> io::Result<()> {
@@ -262,7 +266,7 @@ impl SegmentFiles {
         self.table().spares.len() > *SPARES.start()
     }
 
-    /// Removes the spares that the log is too short for, or the disk too full.
+    /// Removes the spares that exceed the limit, which falls as the log shrinks or the disk fills up.
     pub(crate) fn trim_spares(&self) -> io::Result<()> {
         if !self.has_extra_spares() {
             return Ok(());
@@ -371,9 +375,9 @@ mod tests {
         let medium = crate::testing::FaultMedium::new(1);
         let identity = Identity { log_id: 1, shard: 0, geometry: Geometry::new(128 << 20).unwrap() };
         let files = SegmentFiles::new(Arc::new(medium.clone()), identity, &Listing::default());
-        files.prepare(0, 1, FIRST_ALLOCATION).unwrap();
+        files.prepare(0, 1, MIN_ALLOCATION_BYTES).unwrap();
         medium.set_spare(0);
-        assert_eq!(files.resume(0, FIRST_ALLOCATION / 4 * 3), FIRST_ALLOCATION);
+        assert_eq!(files.resume(0, MIN_ALLOCATION_BYTES / 4 * 3), MIN_ALLOCATION_BYTES);
     }
 
     #[test]
@@ -387,7 +391,7 @@ mod tests {
             files.segment(number).unwrap();
         }
         let open = files.table().live.values().filter(|slot| slot.is_some()).count();
-        assert_eq!(open, HANDLES);
+        assert_eq!(open, MAX_OPEN_HANDLES);
         files.segment(0).unwrap();
         assert!([0, 299].iter().all(|number| files.table().live[number].is_some()));
     }

@@ -28,7 +28,8 @@ struct Place {
 impl BundledLog {
     /// Reads each bundle once, and returns the client for their log.
     pub(super) fn open(bucket: &Client, mut bundles: Vec<BundleName>) -> Result<Client, OpenError> {
-        // A later leader has sealed what an earlier one may have continued in another copy of the WAL.
+        // Later leaders' slots must win, because an earlier leader may have written past their seal in another copy of
+        // the WAL.
         bundles.sort_by_key(|name| name.writer);
         let mut slots = BTreeMap::new();
         let mut kept_bytes = 0;
@@ -92,7 +93,7 @@ impl Bucket for BundledLog {
             return Ok(Some(content.slice(range.start as usize..range.end as usize)));
         }
         match self.bucket.get(&bundle.key(), Some(whole.start + range.start..whole.start + range.end))? {
-            // The caller of a whole read cannot notice that the store has cut the range short.
+            // A caller that reads the whole slot could not tell that the store has truncated the range.
             Some(bytes) if bytes.len() as u64 != range.end - range.start => {
                 Err(io::ErrorKind::UnexpectedEof.into())
             }
