@@ -81,7 +81,7 @@ pub fn check_dynamic_broker_config(name: &str, value: &str) -> Result<(), Config
     if !key.dynamic {
         return Err(ConfigError::ReadOnly(name.to_owned()));
     }
-    // Kafka starts without a cleaner thread, but does not stop its last one.
+    // Kafka accepts zero cleaner threads at startup, but not as a dynamic update.
     if name == "log.cleaner.threads" {
         Kind::Int(1, i32::MAX).check(name, value)?;
     }
@@ -93,7 +93,7 @@ pub(crate) fn check_cluster_default_config(name: &str, value: &str) -> Result<()
     check_dynamic_broker_config(name, value)?;
     let is_per_broker = |key: BrokerKey| match kafka_key(name) {
         Some(definition) => definition.mode == UpdateMode::PerBroker,
-        // It has the prefix of a listener.
+        // The name has a listener prefix.
         None => {
             key.name != name && key.name != "num.network.threads" && !key.name.starts_with("max.connection")
         }
@@ -104,8 +104,8 @@ pub(crate) fn check_cluster_default_config(name: &str, value: &str) -> Result<()
     Ok(())
 }
 
-/// Checks one configuration key of the broker and its value, as given at start; what keys say about each other is left
-/// to [`Settings::from_configs`].
+/// Validates one key and value of the broker's startup configuration. Constraints between keys are checked by
+/// [`Settings::from_configs`].
 ///
 /// # Errors
 /// The key is unknown, or the value is not one it takes.
@@ -114,8 +114,7 @@ pub fn check_broker_config(name: &str, value: &str) -> Result<(), ConfigError> {
     key.kind.check(name, value).map_err(|error| ignored::with_advice(&key, error))
 }
 
-/// The key that a name sets, if it is known and changes nothing in this broker. A topic's and the broker's keys are
-/// looked up alike.
+/// The key that `name` refers to, if it is known but has no effect in this broker. Covers both topic and broker keys.
 pub fn key_without_effect(name: &str) -> Option<&'static str> {
     match (topic_key::find(name), broker::find(name)) {
         (Some(key), _) => (!key.has_effect).then_some(key.name),

@@ -42,7 +42,7 @@ impl<R: Send + 'static> Ticket<R> {
         if ticket != self.id {
             return Err(Reply { ticket, value, is_early });
         }
-        // `Effects::reply` is the only maker of replies and takes the type from the ticket, so this cannot fail either.
+        // Only `Effects::reply` creates replies, and it takes the type from the ticket, so the downcast cannot fail.
         value.downcast().map(|value| *value).map_err(|value| Reply { ticket, value, is_early })
     }
 }
@@ -133,7 +133,7 @@ impl Effects {
         self.queue.push(Effect::Reply(Reply { ticket: ticket.id, value: Box::new(reply), is_early: false }));
     }
 
-    /// Marks the reply with which a step has ended as early, if it meets the condition.
+    /// If the step's last effect is a reply that meets `condition`, marks it as early.
     pub(crate) fn make_early_if(&mut self, condition: impl FnOnce(&Reply) -> bool) {
         if let Some(Effect::Reply(reply)) = self.queue.last_mut() {
             reply.is_early = condition(reply);
@@ -150,7 +150,7 @@ impl Effects {
         self.queue.len()
     }
 
-    /// The records of the effects from number `first` on.
+    /// The records among the effects, starting at index `first`.
     pub(crate) fn records_from(&self, first: usize) -> impl Iterator<Item = &LogRecord> {
         self.queue.iter().skip(first).filter_map(|effect| match effect {
             Effect::Append(record) => Some(record),

@@ -1,8 +1,8 @@
 //! One table of the groups of all kinds: classic, consumer (KIP-848), share (KIP-932) and streams (KIP-1071).
 //!
-//! A classic group's generation is durable once its leader has sent the assignment, or once it is empty. Waiting
-//! requests and the times of heartbeats are not: after a restart a group is as its last complete generation left it,
-//! and each member has its session timeout to send a heartbeat.
+//! A classic group's generation is durable once its leader has sent the assignment, or once it is empty. Pending
+//! requests and heartbeat times are volatile. After a restart, a group resumes from its last complete generation, and
+//! each member gets a full session timeout to send a heartbeat.
 
 mod apply;
 mod classic;
@@ -55,8 +55,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use turn::{Proposal, Rules, Turn};
 
-/// Groups whose timers one tick runs at most. The deadline stays in the past while others are due.
-const EXPIRE_AT_ONCE: usize = 256;
+/// The maximum number of groups whose timers run in one tick. The deadline stays in the past while more are due.
+const MAX_GROUPS_PER_TICK: usize = 256;
 
 /// All groups.
 #[derive(Debug)]
@@ -65,9 +65,10 @@ pub struct Groups {
     groups: BTreeMap<String, Group>,
     /// A new group with volatile state, which the record of the current step installs.
     successor: Option<Group>,
-    /// When which group has a timer that may be due.
+    /// Groups, ordered by the earliest time at which one of their timers may be due.
     timers: BTreeSet<(Millis, String)>,
-    /// Groups with members whose timers have not started, because a record has no steady time.
+    /// Groups with members whose timers have not started yet, because monotonic time is unavailable when a record is
+    /// applied.
     unarmed: BTreeSet<String>,
     sizes: GroupSizes,
     /// The share groups that have partitions of each topic.
@@ -152,7 +153,7 @@ impl Groups {
         Some(group.describe(catalog))
     }
 
-    /// Judges a command. The replies to JoinGroup and SyncGroup may come from a later step.
+    /// Handles a command. The replies to JoinGroup and SyncGroup may come from a later step.
     pub(crate) fn step(
         &mut self,
         now: Millis,
@@ -206,7 +207,7 @@ impl Groups {
         }
         let bytes = match self.groups.get(&command.group_id) {
             Some(Group::Classic(group)) => group.join_growth(&command),
-            // Its proposal says how much it adds.
+            // A consumer group accounts for the added memory in its proposal.
             Some(Group::Consumer(group)) if !group.is_empty() => 0,
             _ => classic::join_bytes(&command),
         };
@@ -293,8 +294,8 @@ impl Groups {
         results
     }
 
-    /// Judges who may commit offsets of these partitions (T-165, G-80). A plain commit renews the session of a member
-    /// of a classic group.
+    /// Checks that the member may commit offsets for these partitions (T-165, G-80). In a classic group, a
+    /// non-transactional commit also renews the member's session.
     pub(crate) fn admit_commit(
         &mut self,
         now: Millis,
@@ -328,7 +329,7 @@ impl Groups {
         }
     }
 
-    /// Judges the member id and epoch of an OffsetFetch (G-83). Classic groups do not check them (T-184).
+    /// Validates the member id and epoch of an OffsetFetch (G-83). Classic groups do not check them (T-184).
     ///
     /// # Errors
     /// The group does not know the member, or the epoch is stale.
@@ -355,7 +356,7 @@ impl Groups {
 
     pub(crate) fn tick(&mut self, now: Millis, wall: Millis, catalog: &Catalog, out: &mut Effects) {
         self.start_timers(now, catalog);
-        let due = self.timers.iter().take_while(|(at, _)| *at <= now).take(EXPIRE_AT_ONCE);
+        let due = self.timers.iter().take_while(|(at, _)| *at <= now).take(MAX_GROUPS_PER_TICK);
         let due: Vec<String> = due.map(|(_, group_id)| group_id.clone()).collect();
         for group_id in due {
             let mut turn = Turn { now, wall, rules: self.rules, catalog, out };
@@ -364,7 +365,7 @@ impl Groups {
         }
     }
 
-    /// The earliest timer of any group; at once if timers are still to start.
+    /// The earliest timer of any group. Due immediately if some timers have not been started yet.
     pub(crate) fn deadline(&self) -> Option<Millis> {
         if !self.unarmed.is_empty() {
             return Some(Millis(0));
@@ -372,7 +373,7 @@ impl Groups {
         self.timers.first().map(|(at, _)| *at)
     }
 
-    /// The group that follows this one, or the first; some hold nothing that is stored.
+    /// The next group id after `after`, or the first for `None`. Includes groups that have no stored state.
     pub(crate) fn after(&self, after: Option<&str>) -> Option<&str> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.groups.range::<str, _>((from, Bound::Unbounded)).next().map(|(id, _)| id.as_str())
@@ -384,7 +385,7 @@ impl Groups {
         }
     }
 
-    /// The groups that follow this one and have a stored state, by id; all of them for none.
+    /// The groups with stored state, in id order, starting after `after` if it is set.
     pub(crate) fn stored_after(
         &self,
         after: Option<&str>,
@@ -393,7 +394,7 @@ impl Groups {
         self.groups.range::<str, _>((from, Bound::Unbounded)).filter(|(_, group)| group.is_stored())
     }
 
-    /// Sees to it that a group of this id exists: a new one is classic.
+    /// Creates a classic group unless a group with this id already exists.
     fn classic_or_new(&mut self, group_id: &str) {
         if !self.groups.contains_key(group_id) {
             let group = Group::Classic(ClassicGroup::new(group_id));

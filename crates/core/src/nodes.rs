@@ -49,7 +49,7 @@ pub const OFFSET_RETENTION_LEVEL: i16 = 9;
 /// The highest level that this version can read.
 pub const MAX_LEVEL: i16 = OFFSET_RETENTION_LEVEL;
 
-/// How many numbers of data objects one record reserves.
+/// How many data object numbers one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;
 
 /// Tells the leader the settings of the node with this address, before the node registers.
@@ -85,17 +85,17 @@ pub struct RaiseLevel {
     pub validate_only: bool,
 }
 
-/// The cluster has the level, or could have it.
+/// `Ok` if the cluster is at the requested level or, with `validate_only`, could be raised to it.
 pub type RaiseLevelReply = Result<(), LevelError>;
 
 /// A level that does not fit the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LevelError {
-    /// The cluster has this level, which is higher.
+    /// The cluster is already at this higher level.
     BelowCluster(i16),
     /// The node with this id is live, and has not said that it can read the level.
     AboveNode(i32),
-    /// The node with this id is live, and would be refused from [`SETTINGS_LEVEL`] on.
+    /// The live node with this id has settings that would be rejected at [`SETTINGS_LEVEL`] and above.
     Settings(i32, SettingsMismatch),
 }
 
@@ -113,17 +113,17 @@ impl Display for LevelError {
     }
 }
 
-/// Opens a block of unused numbers of data objects (C-23).
+/// Reserves and opens a block of unused data object numbers (C-23).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ReserveObjects;
 
 /// The numbers; none below [`DATA_OBJECTS_LEVEL`], or if all numbers are used.
 pub type ReserveObjectsReply = Option<Range<u64>>;
 
-/// Closes the numbers of a block, permanently (C-24), except those that remain.
+/// Permanently closes a block's numbers, except those in `remaining` (C-24).
 #[derive(Clone, Debug, PartialEq)]
 pub struct CloseObjects {
-    /// It ends where the block ends, and is empty to close the whole block.
+    /// The numbers that stay open. The range ends at the end of the block, and an empty range closes the whole block.
     pub remaining: Range<u64>,
 }
 
@@ -162,7 +162,7 @@ pub struct Nodes {
     table: BTreeMap<i32, Node>,
     places: Places,
     level: Option<i16>,
-    /// The first number of a data object that is not reserved.
+    /// The first unreserved data object number.
     next_object: u64,
     /// Empty below [`SETTINGS_LEVEL`].
     accepted_settings: Vec<SharedSettings>,
@@ -180,8 +180,9 @@ impl Nodes {
         self.level.unwrap_or(FIRST_LEVEL)
     }
 
-    /// Whether a broker that serves may write records of this level. The leader of a cluster has registered by then. A
-    /// log on a disk has no other node that must read them, even if it was restored from a bucket and names some.
+    /// Whether a serving broker may write records of this level. A cluster's leader always registers before it serves.
+    /// With a log on disk, no other node has to read the records, even if the log was restored from a bucket and still
+    /// lists nodes.
     pub fn allows(&self, level: i16) -> bool {
         self.max_levels.is_empty() || self.level() >= level
     }
@@ -211,7 +212,7 @@ impl Nodes {
         self.table.values().filter(|node| node.is_live)
     }
 
-    /// Judges a command and replies to it. The first node gets `first_id`.
+    /// Handles a command and replies to it. The first node gets `first_id`.
     pub(crate) fn step(&mut self, command: NodeCommand, first_id: i32, out: &mut Effects) {
         match command {
             NodeCommand::DeclareSettings(DeclareSettings(address, settings), ticket) => {
@@ -334,7 +335,7 @@ impl Nodes {
         Ok(id)
     }
 
-    /// Takes a record.
+    /// Applies a record.
     pub(crate) fn apply(&mut self, record: &NodeRecord) {
         match record {
             NodeRecord::Updated(node) => {

@@ -1,7 +1,7 @@
 //! Offsets of groups: committed ones, and those staged in transactions that are still open.
 //!
-//! A staged offset has three fates: its transaction commits and it becomes the committed one, unless a later record of
-//! the log has committed another in the meantime (T-185); its transaction aborts; or it is deleted.
+//! A staged offset becomes the committed offset when its transaction commits, unless a later log record has committed
+//! another one in the meantime (T-185). It is discarded if the transaction aborts or the offset is deleted.
 
 mod command;
 mod expire;
@@ -36,9 +36,9 @@ pub struct Offsets {
     groups: BTreeMap<String, GroupOffsets>,
     /// In which groups a producer has staged offsets.
     stagers: BTreeMap<ProducerId, BTreeSet<String>>,
-    /// When old offsets are looked for next; none until the first event after start.
+    /// When the next scan for expired offsets is due. `None` until the first event after startup.
     next_expiry: Option<Millis>,
-    /// The last group that the search for old offsets has seen, while it is not complete.
+    /// The last group visited by the expiry scan, while one is in progress.
     expired_up_to: Option<String>,
     /// The groups that have an offset of each topic.
     by_topic: TopicIndex,
@@ -59,7 +59,7 @@ pub enum OffsetLookup<'a> {
     Unstable,
 }
 
-/// The other machines, as far as commands for offsets need them.
+/// The other state machines that offset commands need.
 pub(crate) struct Others<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) transactions: &'a Transactions,
@@ -192,7 +192,7 @@ impl Offsets {
         }
     }
 
-    /// The end of a transaction decides its staged offsets (T-180).
+    /// Commits or discards a transaction's staged offsets when it ends (T-180).
     pub(crate) fn apply_transaction(&mut self, record: &TransactionRecord) {
         match record {
             TransactionRecord::TransactionEnded(ended) => {
@@ -228,14 +228,14 @@ impl Offsets {
         topics.into_iter().for_each(|topic| self.forget(group_id, all_partitions(topic)));
     }
 
-    /// A topic is gone, and every offset of its partitions (T-191).
+    /// Deletes all offsets for a deleted topic (T-191).
     fn apply_topic_deleted(&mut self, topic: TopicId) {
         for group_id in self.by_topic.groups_of(topic).map(str::to_owned).collect::<Vec<_>>() {
             self.forget(&group_id, all_partitions(topic));
         }
     }
 
-    /// A producer's transaction ended: its staged offsets take effect, or go (T-180). Without any this does nothing
+    /// Commits or discards the offsets that a producer's transaction staged (T-180). Does nothing if there are none
     /// (T-192).
     fn end_transaction(&mut self, producer_id: ProducerId, commit: bool) {
         for group_id in self.stagers.remove(&producer_id).unwrap_or_default() {
@@ -322,7 +322,7 @@ impl Offsets {
         }
     }
 
-    /// Runs a change that returns the topics of which the group has lost offsets, and forgets what became empty.
+    /// Runs `change`, which returns the topics it removed offsets from, and then drops any entries that became empty.
     fn shrink(&mut self, group_id: &str, change: impl FnOnce(&mut GroupOffsets) -> Vec<TopicId>) {
         let Some(group) = self.groups.get_mut(group_id) else { return };
         self.group_bytes -= group.bytes();

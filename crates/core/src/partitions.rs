@@ -88,7 +88,7 @@ pub struct Partitions {
     pub(crate) list_bytes: usize,
 }
 
-/// The other machines, as far as commands for partitions need them.
+/// The other state machines that partition commands need.
 #[derive(Clone, Copy)]
 pub(crate) struct Others<'a> {
     pub(crate) catalog: &'a Catalog,
@@ -98,7 +98,7 @@ pub(crate) struct Others<'a> {
 }
 
 impl Partitions {
-    /// Judges a command and replies to it.
+    /// Handles a command and replies to it.
     pub(crate) fn step(&self, now: Millis, command: PartitionCommand, others: Others<'_>, out: &mut Effects) {
         match command {
             PartitionCommand::Produce(command, ticket) => {
@@ -120,8 +120,8 @@ impl Partitions {
         }
     }
 
-    /// The memory of parts, aborted transactions and producers with transactions, in bytes. Other producers and the
-    /// entries of batches have limits of their own.
+    /// The memory used by parts, aborted transactions and transactional producers, in bytes. Other producers and batch
+    /// entries have their own limits.
     pub(crate) fn bytes(&self) -> usize {
         self.index_bytes.saturating_sub(self.lru.len() * PRODUCER_BYTES)
     }
@@ -131,7 +131,7 @@ impl Partitions {
         self.table.get(at).filter(|_| self.hidden.is_empty() || !self.hidden.contains(&at.topic))
     }
 
-    /// The partition, also if its topic is hidden. Such a partition is still rewritten, and gets markers.
+    /// The partition, even if its topic is hidden. Hidden partitions are still rewritten and still receive markers.
     pub fn stored(&self, at: TopicPartition) -> Option<&Partition> {
         self.table.get(at)
     }
@@ -141,7 +141,7 @@ impl Partitions {
         self.table.after(None)
     }
 
-    /// A position at or before the first byte of the log that a batch of the tail needs; none if none needs any.
+    /// A position at or before the first log byte that the tail's batches need, or `None` if they need none.
     pub fn oldest_live(&self) -> Option<LogPosition> {
         self.live.oldest()
     }
@@ -156,7 +156,7 @@ impl Partitions {
         self.runs.iter()
     }
 
-    /// What a run holds that can be read; none if nothing.
+    /// The live data in a run, or `None` if it has none.
     pub fn run(&self, number: u64) -> Option<RunUse> {
         self.runs.get(number)
     }
@@ -255,7 +255,7 @@ impl Partitions {
         }
     }
 
-    /// Partitions begin and end with their topic.
+    /// Creates and deletes partitions along with their topic.
     pub(crate) fn apply_catalog(&mut self, record: &CatalogRecord, reach: &Reach) {
         match record {
             CatalogRecord::TopicCreated(created) => self.make(created.id, created.partitions, reach),
@@ -323,7 +323,7 @@ impl Partitions {
 
     fn apply_log_start(&mut self, position: LogPosition, moved: &LogStartMoved) {
         let Some(partition) = self.table.get_mut(moved.partition) else { return };
-        // An imported partition may begin after its end.
+        // An import can move the log start offset past the partition's current end.
         if moved.log_start > partition.next_offset() {
             self.pending.push_back(Pending { position, partition: moved.partition, end: moved.log_start });
         }
@@ -331,7 +331,7 @@ impl Partitions {
         self.release(&dropped);
     }
 
-    /// A deleted partition has no use for parts, nor has one whose log starts behind them.
+    /// Ignores parts that belong to a deleted partition or lie below the log start offset.
     fn apply_installed(&mut self, installed: &PartsInstalled) {
         let Some(partition) = self.table.get_mut(installed.partition) else { return };
         let log_start = partition.log_start();
@@ -348,12 +348,12 @@ impl Partitions {
         partition.apply_expired(&expired.producers);
     }
 
-    /// At least the number of producers without transactions.
+    /// An upper bound on the number of non-transactional producers.
     pub(crate) fn evictable_producers(&self) -> usize {
         self.lru.len()
     }
 
-    /// Whether there may be more than `most` producers without transactions. Never false if there are.
+    /// Whether there may be more than `most` non-transactional producers. It has no false negatives.
     pub(crate) fn has_producers_over(&self, most: usize) -> bool {
         self.lru.len() > most
     }
@@ -368,7 +368,7 @@ impl Partitions {
         partition.apply_batches(&row.batches);
     }
 
-    /// As a snapshot row it comes before the batches.
+    /// In a snapshot, this record precedes the partition's batches.
     fn apply_adopted(&mut self, BatchesAdopted { partition, end, segment_bytes }: &BatchesAdopted) {
         let Some(partition) = self.table.get_mut(*partition) else { return };
         let old_end = partition.index.adopted_end;
@@ -400,7 +400,7 @@ impl Partitions {
         self.table.after(after).next().map(|(at, _)| at)
     }
 
-    /// Everything in the log before `durable` is durable: high watermarks follow, readers are woken.
+    /// Advances high watermarks and wakes readers, given that the log is durable up to `durable`.
     pub(crate) fn durable(&mut self, durable: LogPosition, out: &mut Effects) {
         let mut advanced = Vec::new();
         while let Some(pending) = self.pending.pop_front_if(|pending| pending.position < durable) {

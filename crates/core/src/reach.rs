@@ -22,8 +22,8 @@ impl Reach {
         self.unit == SnapshotUnit::All
     }
 
-    /// True if a record may create this unit. A unit that the snapshot has not reached comes with a later piece, which
-    /// holds what the record did to it.
+    /// True if a record may create this unit. If the snapshot has not reached the unit yet, a later piece will restore
+    /// it with the record's effect already included.
     pub(crate) fn covers(&self, unit: impl FnOnce() -> SnapshotUnit) -> bool {
         self.unit == SnapshotUnit::All || unit() <= self.unit
     }

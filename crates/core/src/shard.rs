@@ -46,7 +46,7 @@ pub struct Shard {
     pub(crate) nodes: Nodes,
     pub(crate) registry: Schemas,
     pub(crate) reach: Reach,
-    /// Wall time less the time that steps are given. Volatile.
+    /// Wall time minus the monotonic time passed to steps. Volatile.
     wall_offset: Millis,
     /// When the wall clock was last corrected. Volatile.
     clock_stepped: Option<Millis>,
@@ -54,7 +54,7 @@ pub struct Shard {
     clock_grace: Option<ClockGrace>,
     /// Volatile.
     memory_baseline: Baseline,
-    /// The steps that were refused something for lack of memory. Volatile.
+    /// The number of steps that rejected something for lack of memory. Volatile.
     memory_refusals: u64,
     /// The steps since the invariants of the state were last checked. Volatile.
     unchecked_steps: usize,
@@ -63,11 +63,11 @@ pub struct Shard {
 /// A change of the wall clock of at least this much counts as a correction, not as drift.
 const CLOCK_STEP: Millis = Millis(60_000);
 
-/// After the wall clock has jumped forward, records age by the earlier one for a while, so that a wrong jump can be
-/// taken back.
+/// After the wall clock jumps forward, record age is measured by the old clock for a while, so that a mistaken jump can
+/// be undone.
 #[derive(Clone, Copy, Debug)]
 struct ClockGrace {
-    /// In the time of steps.
+    /// When the grace period ends, in monotonic time.
     end: Millis,
     wall_offset: Millis,
 }
@@ -98,9 +98,9 @@ impl Shard {
         }
     }
 
-    /// Sets how far wall time is ahead of the time that steps are given. Steps have a steady time: sessions,
-    /// transactions and waits are measured by it, whatever happens to the wall clock. Timestamps of records and their
-    /// retention are of wall time. Returns how far the wall clock has jumped forward, if it has.
+    /// Sets the offset of wall time from the monotonic time passed to steps. Sessions, transactions and waits use
+    /// monotonic time, so wall clock changes do not affect them. Record timestamps and retention use wall time. Returns
+    /// how far the wall clock has jumped forward, if it has.
     pub fn set_wall_offset(&mut self, now: Millis, offset: Millis) -> Option<Millis> {
         let change = offset.since(self.wall_offset);
         if change >= CLOCK_STEP {
@@ -108,8 +108,8 @@ impl Shard {
             self.clock_grace = Some(ClockGrace { end, wall_offset: self.retention_time(now).since(now) });
         }
         if change.0.saturating_abs() >= CLOCK_STEP.0 {
-            // Producers that wrote just before the correction may still resend, and groups may still need the offsets
-            // that they committed: none expires for its age by the corrected clock.
+            // Postpone expiry, because the corrected clock can make recent state look old. Producers that wrote just
+            // before the correction may still retry, and groups may still need their committed offsets.
             self.partitions.postpone_producers(now, self.catalog.settings().producer_id_expiration);
             self.offsets.postpone(now, self.catalog.settings().offsets_retention);
             self.clock_stepped = Some(now);
@@ -134,7 +134,7 @@ impl Shard {
         now.after(grace.map_or(self.wall_offset, |grace| grace.wall_offset.min(self.wall_offset)))
     }
 
-    /// Judges an input. Changes volatile facts only; what is to last is pushed to `out` as records.
+    /// Handles an input. Only volatile state changes directly; durable changes are pushed to `out` as records.
     pub fn step(&mut self, now: Millis, input: Input, out: &mut Effects) {
         if DEBUG_CHECKS {
             self.check_state_if_due();
@@ -215,7 +215,7 @@ impl Shard {
             }
             Input::Acls(command) => self.acls.step(command, out),
             Input::Users(command) => {
-                // First, so that no prefix of the log has a token of a deleted user.
+                // Remove the tokens first, so that no prefix of the log contains a token for a deleted user.
                 self.delegation_tokens.remove_of_users(&self.users.deleted_by(&command), out);
                 self.users.step(command, out);
             }
@@ -237,7 +237,8 @@ impl Shard {
         }
     }
 
-    /// Takes a record that the log accepted, live or on replay. The sole change of durable state; it cannot fail.
+    /// Applies a record that the log accepted, live or during replay. This is the only way that durable state changes,
+    /// and it cannot fail.
     pub fn apply(&mut self, at: RecordPosition, record: &LogRecord) {
         match record {
             LogRecord::Catalog(record) => {
@@ -274,9 +275,9 @@ impl Shard {
         }
     }
 
-    /// The log refused a record of the last step; the host dropped all that came after it, replies too. What the step
-    /// expected to be applied is taken back, as by a restart. Returns the tickets of requests that get no reply: the
-    /// host drops them.
+    /// Call this when the log has rejected a record from the last step and the host has dropped all later effects,
+    /// including replies. Rolls back state that depended on those records, as a restart would. Returns the tickets of
+    /// requests that will get no reply, which the host then drops.
     pub fn refused(&mut self) -> Vec<TicketId> {
         self.transactions.refused();
         self.groups.refused()

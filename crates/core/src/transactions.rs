@@ -32,7 +32,7 @@ use producer_ids::ProducerIds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-/// What the markers of a transaction's end need from other machines.
+/// The inputs from other state machines that are needed to write transaction markers.
 #[derive(Clone, Copy)]
 pub(crate) struct MarkerContext<'a> {
     /// Gives the offset that a partition's next record takes, if the partition exists.
@@ -41,7 +41,7 @@ pub(crate) struct MarkerContext<'a> {
     pub(crate) wall: Millis,
 }
 
-/// What commands for transactions need of other machines.
+/// The inputs from other state machines that transaction commands need.
 #[derive(Clone, Copy)]
 pub(crate) struct Others<'a> {
     pub(crate) markers: MarkerContext<'a>,
@@ -49,8 +49,8 @@ pub(crate) struct Others<'a> {
     pub(crate) offsets_partitions: i32,
 }
 
-/// Ids that one tick forgets at most: a bound on the size of a step.
-const FORGET_AT_ONCE: usize = 1000;
+/// The maximum number of transactional ids that expire per tick. This bounds the size of a step.
+const MAX_EXPIRED_IDS_PER_TICK: usize = 1000;
 
 /// The memory of a partition in an open transaction, in bytes.
 const PARTITION_BYTES: usize = 64;
@@ -70,7 +70,7 @@ fn transaction_bytes(transaction: &Transaction) -> usize {
 pub struct Transactions {
     ids: ProducerIds,
     table: BTreeMap<String, Transaction>,
-    /// Open transactions by the last moment at which they are not overdue (T-140).
+    /// Open transactions, ordered by the last instant before they time out (T-140).
     open: BTreeSet<(Millis, String)>,
     /// The others by the time of their last change (T-143).
     idle: BTreeSet<(Millis, String)>,
@@ -121,7 +121,7 @@ impl Transactions {
         self.table.len()
     }
 
-    /// The open transactions, the one that times out first in front.
+    /// The open transactions, in the order in which they time out.
     pub fn open(&self) -> impl Iterator<Item = &Transaction> {
         self.open.iter().filter_map(|(_, transactional_id)| self.table.get(transactional_id))
     }
@@ -138,7 +138,7 @@ impl Transactions {
             .map(|(_, transaction)| transaction)
     }
 
-    /// Judges a command and replies to it.
+    /// Handles a command and replies to it.
     pub(crate) fn step(
         &mut self,
         now: Millis,
@@ -175,8 +175,8 @@ impl Transactions {
         }
     }
 
-    /// Aborts an overdue transaction and forgets expired ids. One transaction in a step: the markers of the next take
-    /// offsets after those of this one. The deadline stays in the past until none is overdue.
+    /// Aborts a timed-out transaction and removes expired ids. A step aborts only one transaction, because the next
+    /// one's marker offsets depend on this one's. The deadline stays in the past until none is overdue.
     pub(crate) fn tick(&mut self, now: Millis, markers: MarkerContext<'_>, out: &mut Effects) {
         if self.abort_inherited(now, markers, out) {
             return;
@@ -189,7 +189,7 @@ impl Transactions {
     /// Forgets ids that were idle for too long (T-143).
     fn forget_idle(&self, now: Millis, out: &mut Effects) {
         let expired = self.idle.iter().take_while(|(updated, _)| now.since(*updated) >= self.expiration);
-        for (_, transactional_id) in expired.take(FORGET_AT_ONCE) {
+        for (_, transactional_id) in expired.take(MAX_EXPIRED_IDS_PER_TICK) {
             let transactional_id = transactional_id.clone();
             out.append(TransactionForgotten { transactional_id });
         }
@@ -318,7 +318,7 @@ impl Transactions {
     }
 }
 
-/// Whether the transaction is open, and its place in the order of due times.
+/// Whether the transaction is open, and the time under which it is indexed in `open` or `idle`.
 fn due(state: &TransactionState) -> (bool, Millis) {
     match state.status {
         TransactionStatus::Ongoing => (true, state.started.after(state.timeout)),

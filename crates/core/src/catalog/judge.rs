@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Kafka's bound on the length of a topic name.
 const MAX_NAME: usize = 249;
-/// More partitions than this in one topic is taken for a slip.
+/// A higher partition count for one topic is assumed to be a mistake.
 const MAX_PARTITIONS: i32 = 100_000;
 
 /// Counts the partitions that one request creates, so that its step stays short.
@@ -39,7 +39,7 @@ impl NewPartitions {
 }
 
 impl Catalog {
-    /// Judges a command and replies to it. `hidden_at` is the wall time, if deleted topics are kept.
+    /// Validates a command and replies to it. `hidden_at` is the current wall time if deleted topics are kept.
     pub(crate) fn step(
         &mut self,
         now: Millis,
@@ -83,7 +83,7 @@ impl Catalog {
     fn create_topics(&self, now: Millis, ask: &CreateTopics, out: &mut Effects) -> CreateTopicsReply {
         let twice = names_given_twice(ask.topics.iter().map(|topic| topic.name.as_str()));
         let mut results = Vec::with_capacity(ask.topics.len());
-        // Of the topics of this request that can be created.
+        // The metric names of the topics accepted so far in this request.
         let mut metric_names = BTreeMap::new();
         let mut partitions = NewPartitions::default();
         for topic in &ask.topics {
@@ -198,7 +198,7 @@ impl Catalog {
             if let Ok(result) = &judged
                 && gone.insert(result.id)
             {
-                // An internal topic is a copy, which the broker writes again.
+                // An internal topic is only a copy that the broker can write again, so there is no need to keep it.
                 match hidden_at.filter(|_| !is_internal(&result.name)) {
                     Some(at) => out.append(TopicHidden { id: result.id, at }),
                     None => out.append(TopicDeleted { id: result.id, at: now }),
@@ -392,7 +392,7 @@ fn changed(
                 check(name, &value)?;
                 configs.insert(name.clone(), value);
             }
-            // Kafka does not mind if there is no such key.
+            // As in Kafka, deleting a key that is not set is not an error.
             None => {
                 configs.remove(name);
             }
@@ -428,7 +428,7 @@ impl From<ConfigError> for TopicError {
     }
 }
 
-/// Kafka's metrics show both names alike, so it does not allow both.
+/// Kafka does not allow both topics to exist, because their metric names would be identical.
 fn collision(name: &str, other: &str) -> TopicError {
     TopicError::BadName(format!(
         "topic '{name}' collides with topic '{other}': the names differ only in '.' and '_'"

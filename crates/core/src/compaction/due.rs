@@ -3,7 +3,7 @@
 use crate::config::CompactionLimits;
 use ottla_types::{Millis, Offset};
 
-/// A part or a batch of a partition, as far as this decision needs it.
+/// The properties of a part or batch that determine whether compaction is due.
 #[derive(Clone, Copy, Debug)]
 pub struct Stretch {
     /// Its first offset.
@@ -12,13 +12,13 @@ pub struct Stretch {
     pub last_offset: Offset,
     /// Its bytes.
     pub bytes: u64,
-    /// The largest timestamp of its records; when it was appended, if they have none.
+    /// The largest timestamp of its records, or the append time if they have no timestamps.
     pub newest: Millis,
     /// An estimate of when it was appended. It is later than `newest` in a backfill.
     pub arrived: Millis,
     /// A pass has seen it.
     pub clean: bool,
-    /// The earliest time at which a pass can take something more out of it, though it is clean. -1 for never.
+    /// The earliest time at which a pass can remove more from it even though it is clean, or -1 for never.
     pub horizon: Millis,
 }
 
@@ -33,15 +33,15 @@ pub struct Cleanable {
     pub to: Offset,
     /// Bytes between `from` and `to`.
     pub bytes: u64,
-    /// The share of those that no pass has seen, from 0 to 1.
+    /// The fraction of those bytes that are dirty, from 0 to 1.
     pub ratio: f64,
 }
 
-/// What can be compacted of a partition, if it is time to. `stable` is its last stable offset: nothing undecided is
-/// looked at. `bytes` are those of all its stretches, which come in order of offset.
+/// Returns the range of a partition to compact, if compaction is due. The range ends before `stable`, the last stable
+/// offset. `stretches` must be in offset order, and `bytes` is their total size.
 ///
-/// Kafka never compacts its active segment. Here that is what is among the last `segment.bytes` of the partition and
-/// has arrived within `segment.ms`, unless its timestamps are older than `max.compaction.lag.ms`.
+/// Kafka never compacts its active segment. The equivalent here is data in the partition's last `segment.bytes` that
+/// arrived within `segment.ms`, unless its timestamps are older than `max.compaction.lag.ms`.
 pub fn cleanable(
     now: Millis,
     limits: &CompactionLimits,
@@ -60,7 +60,7 @@ pub fn cleanable(
         let is_recent = now.since(stretch.arrived) < limits.segment_ms && age < limits.max_lag;
         let is_active = is_recent && bytes.saturating_sub(before) <= limits.segment_bytes;
         let is_fresh = age < limits.min_lag;
-        // What was seen once is looked at again, whatever the limits have become.
+        // Clean data stays eligible even if the limits have changed since it was compacted.
         let is_open = !stretch.clean && (is_active || is_fresh);
         if stretch.last_offset >= stable || is_open {
             break;

@@ -1,16 +1,17 @@
 //! What stays of each batch (T-212).
 //!
-//! - A record stays if it is the last of its key. One without a key goes: nothing could ever replace it.
-//! - Aborted records go, whatever their key.
-//! - A tombstone that is the last of its key stays until the delete horizon of its batch has passed. The pass that
-//!   first keeps it sets the horizon, `delete.retention.ms` from then.
-//! - A marker is no record: keys are not compared. It stays while any batch of its transaction does, and from then on
-//!   until its horizon has passed. A transaction may begin and end anywhere: its batches and its marker meet by
-//!   producer, in offset order.
-//! - The last data batch of a producer that is still known stays, if only empty: it holds the last sequence number. If
-//!   the last entry is a marker of a later epoch, the marker stays, if only empty: it holds the epoch.
-//! - The last record of the partition stays until another one follows it, and so does the committed record before a
-//!   last marker. Kafka never compacts its active segment, and many applications read until they have seen that record.
+//! - A record is kept if it is the latest for its key. Records without a key are removed, because nothing could ever
+//!   replace them.
+//! - Aborted records are removed regardless of their key.
+//! - A tombstone that is the latest for its key is kept until its batch's delete horizon has passed. The first pass
+//!   that keeps it sets the horizon to `delete.retention.ms` later.
+//! - Markers are not compared by key. A marker is kept while any batch of its transaction remains, and then until its
+//!   horizon has passed. A transaction may begin and end anywhere, so batches are matched to their marker by producer,
+//!   in offset order.
+//! - A known producer's last data batch is kept, even if empty, because it holds the last sequence number. If the
+//!   producer's last entry is a marker with a later epoch, the marker is kept, even if empty, to preserve the epoch.
+//! - The partition's last record is kept until another follows it, as is the committed record before a final marker.
+//!   Kafka never compacts its active segment, and many applications read until they have seen that record.
 
 use super::Keys;
 use ottla_types::record::{AbortedTransaction, ProducerState};
@@ -20,13 +21,13 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What a control batch holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Control {
-    /// The end of a transaction, or nothing any more.
+    /// A transaction marker, or a control batch that has been emptied.
     End,
-    /// Something else, which stays.
+    /// Any other control record. It is always kept.
     Other,
 }
 
-/// A batch, as far as its fate depends on it.
+/// The properties of a batch that determine whether it is kept.
 #[derive(Clone, Copy, Debug)]
 pub struct BatchFacts {
     /// Its first offset.
@@ -39,7 +40,7 @@ pub struct BatchFacts {
     pub producer_epoch: ProducerEpoch,
     /// Part of a transaction.
     pub transactional: bool,
-    /// Set if it holds no data.
+    /// Set for a control batch.
     pub control: Option<Control>,
     /// Its delete horizon, if a pass has set one.
     pub horizon: Option<Millis>,
@@ -56,62 +57,62 @@ pub struct RecordFacts {
     pub tombstone: bool,
 }
 
-/// The remaining part of a batch after every record was judged.
+/// What remains of a batch after its records have been filtered.
 #[derive(Clone, Copy, Debug)]
 pub struct RemainingBatch {
-    /// Records that stay.
+    /// The number of records kept.
     pub records: usize,
-    /// Those of them without a value.
+    /// How many of them are tombstones.
     pub tombstones: usize,
-    /// None went.
+    /// Whether every record was kept.
     pub whole: bool,
 }
 
 /// What becomes of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It goes.
+    /// The batch is removed.
     Dropped,
-    /// It stays without records.
+    /// The batch is kept without its records.
     Emptied,
-    /// It stays.
+    /// The batch is kept.
     Kept {
-        /// Its records or its header change; else it stays as it is.
+        /// Whether the batch must be rewritten because its records or header change.
         anew: bool,
-        /// The delete horizon it gets; none if it keeps what it has.
+        /// The new delete horizon, or `None` to leave it unchanged.
         horizon: Option<Millis>,
-        /// When a later pass can take something more out of it, though nothing is written; -1 for never.
+        /// When a later pass can remove more from the batch even without new writes, or -1 for never.
         until: Millis,
     },
 }
 
-/// A pass over one partition. Batches are shown to it in order of offset: first the dirty ones, whose keys it notes,
-/// then all.
+/// A compaction pass over one partition. It visits batches in offset order: first the dirty ones, to collect their
+/// keys, and then all of them.
 #[derive(Debug)]
 pub struct Pass<'a> {
     now: Millis,
     delete_retention: Millis,
     /// The last offset of the partition.
     last: Offset,
-    /// By producer and marker: where the aborted transaction begins.
+    /// The first offset of each aborted transaction, by producer and marker offset.
     aborted: BTreeMap<(ProducerId, Offset), Offset>,
     /// The last data batch of each producer, or none, and its epoch.
     producers: BTreeMap<ProducerId, (Option<Offset>, ProducerEpoch)>,
     keys: &'a mut Keys,
-    /// Producers of whose transaction a batch stayed, and whose marker has not come yet.
+    /// Producers with a transaction that has a surviving batch, and whose marker the pass has not reached yet.
     alive: BTreeSet<ProducerId>,
     /// See [`Pass::keeping_aborts_before`].
     kept_aborts: Offset,
-    /// What the batch at hand is.
+    /// The kind of the current batch.
     hand: Hand,
 }
 
-/// How the records of a batch are judged.
+/// Determines how a batch's records are filtered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Hand {
     Data,
     Aborted,
-    /// A marker; `spent` if nothing of its transaction stayed, `gone` if its horizon has passed too.
+    /// A marker. It is `spent` if no batch of its transaction was kept, and `gone` if its horizon has also passed.
     Marker {
         spent: bool,
         gone: bool,
@@ -119,8 +120,7 @@ enum Hand {
 }
 
 impl<'a> Pass<'a> {
-    /// A pass at a time, over a partition that ends with `last` and has these aborted transactions and producers.
-    /// `keys` is taken as it is.
+    /// Starts a pass at time `now` over a partition whose last offset is `last`. `keys` is not cleared.
     pub fn new(now: Millis, delete_retention: Millis, last: Offset, keys: &'a mut Keys) -> Pass<'a> {
         Pass {
             now,
@@ -135,7 +135,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Adds what is known of transactions that were aborted.
+    /// Adds the partition's aborted transactions.
     #[must_use]
     pub fn with_aborted(mut self, aborted: impl IntoIterator<Item = AbortedTransaction>) -> Pass<'a> {
         let row = |one: AbortedTransaction| ((one.producer_id, one.marker_offset), one.first_offset);
@@ -153,13 +153,13 @@ impl<'a> Pass<'a> {
         self
     }
 
-    /// Continues behind an earlier range, with the result of its [`Pass::into_open_transactions`].
+    /// Resumes after an earlier range, given the result of that range's [`Pass::into_open_transactions`].
     #[must_use]
     pub fn with_open_transactions(self, alive: BTreeSet<ProducerId>) -> Pass<'a> {
         Pass { alive, ..self }
     }
 
-    /// The producers of whose transaction a batch has stayed, and whose marker has not come yet.
+    /// The producers with a transaction that has a surviving batch, and whose marker the pass has not reached yet.
     pub fn into_open_transactions(self) -> BTreeSet<ProducerId> {
         self.alive
     }
@@ -172,17 +172,18 @@ impl<'a> Pass<'a> {
         Pass { kept_aborts: offset, ..self }
     }
 
-    /// Whether the keys of a batch are to be noted.
+    /// Whether the batch's keys should be collected.
     pub fn counts(&self, batch: &BatchFacts) -> bool {
         batch.control.is_none() && !self.is_aborted(batch)
     }
 
-    /// Notes the key of a record whose batch counts. False if there is no room: the pass must end before this batch.
+    /// Collects the key of a record whose batch passed [`Pass::counts`]. Returns false if the key map is full, in which
+    /// case the pass must end before this batch.
     pub fn note(&mut self, record: &RecordFacts) -> bool {
         record.key.is_none_or(|key| self.keys.note(key, record.offset))
     }
 
-    /// Takes the next batch at hand.
+    /// Starts filtering the next batch.
     pub fn begin(&mut self, batch: &BatchFacts) {
         self.hand = match batch.control {
             Some(Control::Other) => Hand::Marker { spent: false, gone: false },
@@ -198,7 +199,7 @@ impl<'a> Pass<'a> {
         };
     }
 
-    /// Whether a record of the batch at hand stays.
+    /// Whether to keep a record of the current batch.
     pub fn stays(&self, batch: &BatchFacts, record: &RecordFacts) -> bool {
         match self.hand {
             Hand::Aborted => false,
@@ -214,7 +215,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Puts the batch at hand away, of which this is left.
+    /// Finishes the current batch. `left` describes the records that were kept.
     pub fn end(&mut self, batch: &BatchFacts, left: RemainingBatch) -> Outcome {
         if left.records == 0 && !self.must_stay(batch) {
             return Outcome::Dropped;
@@ -231,7 +232,7 @@ impl<'a> Pass<'a> {
         };
         let fresh = || self.now.after(self.delete_retention);
         let horizon = (ends && batch.horizon.is_none()).then(fresh);
-        // What has outlived its horizon ends the partition, so only new records can make it removable.
+        // A record that outlived its horizon is at the end of the partition, so only new records can make it removable.
         let until = batch.horizon.filter(|old| ends && *old > self.now).or(horizon);
         Outcome::Kept {
             anew: !left.whole || horizon.is_some(),
@@ -240,7 +241,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Whether the batch stays though no record of it does.
+    /// Whether the batch must be kept even if all of its records are removed.
     fn must_stay(&self, batch: &BatchFacts) -> bool {
         let of_producer = match self.producers.get(&batch.producer_id) {
             Some((Some(last), _)) => *last == batch.last_offset,

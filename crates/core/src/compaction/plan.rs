@@ -6,14 +6,14 @@ use crate::partitions::{Install, PartLimits, Partition, RetentionClass, size};
 use ottla_types::record::{AbortedTransaction, ProducerState, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset, TopicPartition};
 
-/// A range of a partition, as a pass needs it.
+/// A range of a partition, with everything a pass needs to compact it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Compactable {
     /// The class of its new run.
     pub class: RetentionClass,
     /// The partition.
     pub partition: TopicPartition,
-    /// Where its new parts end.
+    /// The limits at which the output is split into parts.
     pub cut: PartLimits,
     /// `delete.retention.ms`.
     pub delete_retention: Millis,
@@ -23,7 +23,7 @@ pub struct Compactable {
     pub dirty: Offset,
     /// The parts of the range.
     pub parts: Vec<RunPart>,
-    /// What was aborted of that.
+    /// The aborted transactions in the range.
     pub aborted: Vec<AbortedTransaction>,
     /// Its producers.
     pub producers: Vec<ProducerState>,
@@ -54,7 +54,7 @@ impl Compactable {
         range
     }
 
-    /// What is to be installed in place of the parts up to and including the one that ends at `to`.
+    /// Describes the replacement of the old parts, up to and including the one that ends at `to`, with `parts`.
     pub fn install(&self, to: Offset, parts: Vec<RunPart>) -> Install {
         let bytes = self.parts.iter().filter(|part| part.last_offset <= to).map(|part| part.bytes).sum();
         Install { partition: self.partition, from: self.first(), to, bytes, parts }

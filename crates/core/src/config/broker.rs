@@ -21,7 +21,7 @@ const fn dynamic(name: &'static str, kind: Kind, default: &'static str, doc: &'s
 const MILLIS: Kind = Kind::Long(0, i64::MAX);
 const POSITIVE: Kind = Kind::Int(1, i32::MAX);
 
-/// All broker configuration keys that decide something here. Keys that only give a topic key its default
+/// All broker configuration keys that have an effect. Keys that only provide the default for a topic key
 /// (`log.cleanup.policy` …) are found through [`super::TOPIC_KEYS`].
 pub const BROKER_KEYS: &[BrokerKey] = &[
     fixed(
@@ -525,7 +525,7 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
 ];
 
-/// Kafka's keys that the program turns into `node.id` and the data folder, so that the settings never have them.
+/// Kafka keys that the program translates into `node.id` and the data directory, so they never appear in the settings.
 const PROGRAM_KEYS: [&str; 3] = ["broker.id", "log.dir", "log.dirs"];
 
 /// All configuration keys of the broker, by name: those that it implements, and the rest of Kafka's.
@@ -547,7 +547,7 @@ fn all_keys() -> &'static [BrokerKey] {
     &KEYS
 }
 
-/// A key without effect can change whenever it can in Kafka.
+/// A key that has no effect is dynamic if it is dynamic in Kafka.
 fn with_kafkas_mode(key: &BrokerKey) -> BrokerKey {
     let changes = !key.has_effect && kafka_key(key.name).is_some_and(|key| key.mode != UpdateMode::ReadOnly);
     BrokerKey { dynamic: key.dynamic || changes, ..*key }
@@ -566,7 +566,7 @@ pub fn find(name: &str) -> Option<BrokerKey> {
         let key = find_plain(name)?;
         return Some(if key.has_effect { key } else { ignored_for_listener(key) });
     }
-    // Kafka takes each of its keys with the prefix, and reads few of them.
+    // Kafka accepts any of its keys with a listener prefix, but uses only a few of them.
     let (_, name) = of_listener.split_once('.')?;
     find_plain(kafka_key(name.strip_prefix("gssapi.").unwrap_or(name))?.name).map(ignored_for_listener)
 }
@@ -609,7 +609,7 @@ mod tests {
             Settings::from_configs(&BTreeMap::from([(key.name.to_owned(), default.to_owned())])).unwrap();
             other_defaults.extend((key.default != default).then_some(key.name));
         }
-        // The content of a store shows its format.
+        // The format of a keystore or truststore is detected from its content.
         other_defaults.retain(|name| !name.ends_with("store.type"));
         let listed = "group.initial.rebalance.delay.ms listener.security.protocol.map listeners \
                       log.cleaner.dedupe.buffer.size max.connections num.io.threads num.network.threads \

@@ -21,7 +21,7 @@ pub const FINDING_CODES: &[&str] = &[
 ];
 
 impl Settings {
-    /// Settings from configuration under Kafka's names; what is not given has its default.
+    /// Builds the settings from configuration that uses Kafka's key names. Omitted keys get their defaults.
     ///
     /// # Errors
     /// A key is unknown, or a value is not one its key takes.
@@ -34,7 +34,7 @@ impl Settings {
         Ok(settings)
     }
 
-    /// Checks what keys say about each other.
+    /// Checks the constraints between keys.
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
         let contradiction = |name: &str, value: i64, why: String| {
             Err(ConfigError::Contradiction { name: name.to_owned(), value: value.to_string(), why })
@@ -101,8 +101,8 @@ impl Settings {
     }
 }
 
-/// The most connections of single addresses, from the text `address:number` with commas between. None if the text is
-/// something else.
+/// Parses per-address connection limits from a comma-separated list of `address:number`. Returns `None` if the text is
+/// malformed.
 pub fn connections_of_addresses(text: &str) -> Option<BTreeMap<IpAddr, usize>> {
     let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
     let limit = |entry: &str| {

@@ -4,7 +4,8 @@ use super::{ConfigError, Settings};
 use ottla_pattern::{Alphabet, Re2Pattern};
 
 const KEY: &str = "ottla.transactions.early.ack.pattern";
-/// Every commit is matched on a network thread. This is enough for a list of about a hundred names.
+/// Limits the pattern's size, because it is matched on a network thread for every commit. This is enough for a list of
+/// about a hundred names.
 const MAX_PROGRAM_BYTES: usize = 128 << 10;
 
 impl Settings {

@@ -12,18 +12,20 @@ pub const MEMORY_LIMIT: &str = "ottla.memory.limit.bytes";
 pub const MIN_MEMORY_LIMIT: u64 = 128 * MIB;
 /// From this limit on, in bytes, all buffers have their full default size.
 const FULL_SIZE_LIMIT: u64 = 1024 * MIB;
-/// What does not shrink, in bytes: the program, its threads, decompression, reading ahead.
+/// Memory that does not scale with the limit, in bytes: the program, its threads, decompression and read-ahead.
 const FIXED_BYTES: u64 = 40 * MIB;
-/// The full size of the buffers without a key of their own, in bytes: the pools of the log, pages of runs, sessions,
-/// and answers that are being built.
+/// The full size of the buffers that have no configuration key, in bytes: the log's pools, run pages, sessions, and
+/// responses under construction.
 const UNNAMED_BYTES: u64 = 80 * MIB;
-/// The least memory that requests share besides the one large request, in bytes, and that responses have.
+/// The minimum memory for queued requests, and for queued responses, in bytes. It excludes the room for one
+/// maximum-size request.
 const MIN_QUEUE_BYTES: u64 = MIB;
-/// What requests share besides the one large request by default, in bytes.
+/// The default memory for queued requests, in bytes, excluding the room for one maximum-size request.
 const SHARED_REQUEST_BYTES: u64 = 24 * MIB;
 /// The memory of a non-transactional producer in one partition, in bytes.
 pub(crate) const PRODUCER_BYTES: u64 = 320;
-/// What is set aside for a connection under any limit, in bytes. The rest needs a [larger limit](growth).
+/// The memory reserved per connection under any limit, in bytes. The rest is reserved only under a [larger
+/// limit](growth).
 const MIN_CONNECTION_BYTES: u64 = 3 << 10;
 
 const LARGEST_REQUEST: &str = "socket.request.max.bytes";
@@ -44,7 +46,7 @@ const fn buffer(key: &'static str, unit_bytes: u64) -> Buffer {
 
 const BUFFERS: [Buffer; 13] = [
     buffer(LARGEST_REQUEST, 1),
-    // Here without the one large request.
+    // Counted here without the room for one maximum-size request.
     buffer(QUEUED_REQUESTS, 1),
     buffer("ottla.queued.max.response.bytes", 1),
     buffer("ottla.recent.bytes", 1),
@@ -60,7 +62,7 @@ const BUFFERS: [Buffer; 13] = [
     Buffer { is_for_cluster: true, ..buffer("ottla.bucket.queued.request.bytes", 1) },
 ];
 
-/// What the settings need to know of the process that uses them.
+/// The properties of the process that affect its settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Process {
     /// The default of [`MEMORY_LIMIT`], in bytes.
@@ -87,23 +89,23 @@ impl Default for Process {
     }
 }
 
-/// The limit, and its parts.
+/// The memory limit and how it is divided.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemoryPlan {
     /// [`MEMORY_LIMIT`], in bytes.
     pub limit: u64,
-    /// The bytes of stored state from which no new state is accepted.
+    /// New state is rejected once the stored state reaches this many bytes.
     pub state: usize,
     /// The bytes of records that a process without a disk may hold.
     pub records: u64,
-    /// The keys that were given a value that does not fit, with the value in force.
+    /// The keys whose configured value does not fit, each with its effective value.
     pub corrected: Vec<(&'static str, u64)>,
     pub(super) threads: ThreadPlan,
     values: BTreeMap<&'static str, u64>,
 }
 
 impl MemoryPlan {
-    /// `given` is the number that a key was given, if it is not negative; `default` is the default of a key.
+    /// `given` returns a key's configured value, unless it is negative. `default` returns its default.
     pub(super) fn new(
         process: Process,
         given: impl Fn(&str) -> Option<u64>,
@@ -134,7 +136,7 @@ impl MemoryPlan {
             let used = BUFFERS.iter().filter(|buffer| process.is_in_cluster || !buffer.is_for_cluster);
             used.map(|buffer| u128::from(value(buffer.key)) * u128::from(buffer.unit_bytes)).sum()
         };
-        // What was given above the defaults shrinks until an eighth of the limit remains for the state.
+        // Values configured above their defaults are scaled down until an eighth of the limit is left for the state.
         let unnamed = scaled(UNNAMED_BYTES, limit)
             + growth::unbuffered_bytes(limit, process.is_in_cluster)
             + growth::connection_bytes(limit, wanted("max.connections"));
@@ -163,7 +165,7 @@ impl MemoryPlan {
             plan.records = ((remaining / 4 * 3) as u64).saturating_add(recent);
             remaining /= 4;
         }
-        // The ceiling of the state is a quarter higher.
+        // Leave room for the state's hard ceiling, which is 25% above this value.
         plan.state = usize::try_from(remaining * 4 / 5).unwrap_or(usize::MAX);
         plan.values.extend(growth::unbuffered_values(limit, &given, &default));
         let largest = plan.value(LARGEST_REQUEST).unwrap_or(0);
@@ -174,7 +176,7 @@ impl MemoryPlan {
         plan
     }
 
-    /// The value in force of a key that sizes a buffer; none for other keys.
+    /// The effective value of a key that sizes a buffer, or `None` for other keys.
     pub fn value(&self, key: &str) -> Option<u64> {
         self.values.get(key).copied()
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Values by their keys. Retention is always in milliseconds.
 pub type Protections = BTreeMap<String, String>;
 
-/// Which values of a key protect more.
+/// Which values of a key keep more data.
 #[derive(Clone, Copy)]
 enum Scale {
     /// Larger numbers.
@@ -42,7 +42,7 @@ pub fn is_protection(name: &str) -> bool {
     KEYS.iter().any(|(known, _)| *known == name)
 }
 
-/// Whether data could be deleted under `new` that `old` keeps.
+/// Whether `new` could delete data that `old` would keep.
 fn protects_less(name: &str, new: &str, old: &str) -> bool {
     let number = |text: &str| text.trim().parse::<i64>().unwrap_or(i64::MAX);
     let limit = |text: &str| u64::try_from(number(text)).unwrap_or(u64::MAX);
@@ -66,13 +66,13 @@ impl Settings {
         given.map(|name| (name.to_owned(), self.protection(name))).collect()
     }
 
-    /// The value in force of such a key.
+    /// The effective value of one of these keys.
     pub fn protection(&self, name: &str) -> String {
         self.value(name).unwrap_or_default().trim().to_owned()
     }
 
-    /// The values of all these keys that are in force once no grace period is left. `self` has the given settings, and
-    /// `in_force` those with the remembered values.
+    /// The effective values of all these keys once every grace period has ended. `self` holds the configured settings,
+    /// and `in_force` the settings with the stored values applied.
     pub fn eventual_protections(&self, in_force: &Settings) -> Protections {
         let mut values =
             Protections::from_iter(KEYS.map(|(name, _)| (name.to_owned(), in_force.protection(name))));
@@ -80,7 +80,7 @@ impl Settings {
         values
     }
 
-    /// The first given key under which data could be deleted that `others` keep, with both values.
+    /// The first configured key that could delete data that `others` would keep, along with both values.
     pub fn weaker_protection(&self, others: &Protections) -> Option<[String; 3]> {
         self.given_protections().into_iter().find_map(|(name, own)| {
             let other = others.get(&name).filter(|other| protects_less(&name, &own, other))?;
@@ -88,7 +88,7 @@ impl Settings {
         })
     }
 
-    /// Those of the remembered values that replace these settings: the key is omitted, or its value protects less.
+    /// The stored values that override these settings, because the key is either omitted or set to keep less data.
     pub(crate) fn overruled_by(&self, kept: &Protections) -> Protections {
         let given = self.given_protections();
         let overrules = |name: &str, old: &str| match given.get(name) {

@@ -122,7 +122,7 @@ impl Settings {
         Settings::resolve(given, self.process)
     }
 
-    /// These settings in a process with this memory and this role.
+    /// Resolves these settings again for the memory and role of `process`.
     pub fn in_process(self, process: Process) -> Settings {
         Settings::resolve(self.given, process)
     }
@@ -146,18 +146,18 @@ impl Settings {
         self.given("broker.rack").map(str::trim).filter(|rack| !rack.is_empty())
     }
 
-    /// All that was given, by key.
+    /// All explicitly configured values, by key.
     pub fn all_given(&self) -> &BTreeMap<String, String> {
         &self.given
     }
 
-    /// What was given for a key.
+    /// The explicitly configured value of a key.
     pub fn given(&self, name: &str) -> Option<&str> {
         self.given.get(name).map(String::as_str)
     }
 
-    /// The value in force of a broker key: as given, by itself or in another unit, else its default; none if it has
-    /// neither. The size of a buffer is the one that fits the memory limit.
+    /// The effective value of a broker key: the configured value (possibly set in another unit), then the default, or
+    /// `None` if it has neither. Buffer sizes are adjusted to fit the memory limit.
     pub fn value(&self, name: &str) -> Option<String> {
         match name {
             "log.retention.ms" => return Some(self.retention_ms().to_string()),
@@ -179,13 +179,13 @@ impl Settings {
         self.given(name).or_else(default).map(str::to_owned)
     }
 
-    /// The value in force of a key that counts something; 0 if it is no such key.
+    /// The effective value of a key that holds a count, or 0 for any other key.
     pub fn count(&self, name: &str) -> usize {
         self.value(name).and_then(|text| text.trim().parse().ok()).unwrap_or(0)
     }
 
-    /// The value of a key for one listener: given for the listener and the mechanism, for the listener, or for all,
-    /// else its default (S-14).
+    /// The value of a key for one listener. In order of precedence: the value for this listener and mechanism, for this
+    /// listener, for all listeners, and the default (S-14).
     pub fn value_for(&self, listener: &str, mechanism: Option<&str>, name: &str) -> Option<String> {
         let listener = listener.to_lowercase();
         let of_mechanism = mechanism
@@ -194,12 +194,12 @@ impl Settings {
         of_listener.map(str::to_owned).or_else(|| self.value(name))
     }
 
-    /// What was given for a key for this listener alone.
+    /// The value configured specifically for this listener.
     pub fn given_for(&self, listener: &str, name: &str) -> Option<&str> {
         self.given(&format!("listener.name.{}.{name}", listener.to_lowercase()))
     }
 
-    /// Retention by the finest unit given: milliseconds, minutes, hours; -1 means no limit.
+    /// The retention time, from the finest configured unit: milliseconds, minutes or hours. -1 means no limit.
     pub(super) fn retention_ms(&self) -> i64 {
         let given = |name: &str| self.given(name).and_then(|text| text.trim().parse::<i64>().ok());
         let (count, unit) = match (given("log.retention.ms"), given("log.retention.minutes")) {
@@ -210,7 +210,7 @@ impl Settings {
         if count < 0 { -1 } else { count.saturating_mul(unit) }
     }
 
-    /// The time that a part of a partition spans at most, by the finest unit given.
+    /// The maximum time span of a part, from the finest configured unit.
     fn roll_ms(&self) -> i64 {
         let given = |name: &str| self.given(name).and_then(|text| text.trim().parse::<i64>().ok());
         given("log.roll.ms")
@@ -313,7 +313,7 @@ mod tests {
             .in_process(Process { memory_bytes: limit, ..Process::default() })
     }
 
-    /// The largest request, and what all others share, in MiB.
+    /// The maximum request size, and the memory shared by all other requests, in MiB.
     fn requests(settings: &Settings) -> (u64, u64) {
         let value = |key| settings.memory.value(key).unwrap() / MIB;
         let largest = value("socket.request.max.bytes");

@@ -12,7 +12,7 @@ pub struct CompactionLimits {
     pub min_lag: Millis,
     /// `max.compaction.lag.ms`.
     pub max_lag: Millis,
-    /// `min.cleanable.dirty.ratio`: the share of bytes that no pass has seen yet must be larger.
+    /// `min.cleanable.dirty.ratio`: the fraction of dirty bytes above which compaction is due.
     pub dirty_ratio: f64,
     /// `segment.ms`.
     pub segment_ms: Millis,
@@ -20,7 +20,7 @@ pub struct CompactionLimits {
     pub segment_bytes: u64,
 }
 
-/// The effective configuration of a topic, as far as it decides something.
+/// A topic's resolved configuration, limited to the keys that have an effect.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TopicSettings {
     /// The largest batch accepted, in bytes.
@@ -29,15 +29,15 @@ pub struct TopicSettings {
     pub retention: Option<Millis>,
     /// How many bytes of a partition are kept; none for all.
     pub retention_bytes: Option<i64>,
-    /// Old records go by time and size.
+    /// Whether old records are deleted by age and size.
     pub delete: bool,
-    /// The last record of each key stays; records need keys.
+    /// Whether the topic is compacted to the latest record per key. If so, records must have keys.
     pub compact: bool,
-    /// When compaction is due, and what it leaves alone; part of it are `segment.ms` and `segment.bytes`.
+    /// When compaction is due and which records it skips. Includes `segment.ms` and `segment.bytes`.
     pub compaction: CompactionLimits,
     /// How long compaction keeps tombstones and markers.
     pub delete_retention: Millis,
-    /// Whose time records carry.
+    /// Whether the producer or the broker sets record timestamps.
     pub timestamp_type: TimestampType,
     /// How far behind the broker's clock a timestamp may be.
     pub timestamp_before_max: Millis,
@@ -45,9 +45,9 @@ pub struct TopicSettings {
     pub timestamp_after_max: Millis,
     /// The codec that batches are stored with.
     pub compression: TopicCompression,
-    /// The most bytes of a compressed batch's records when decompressed.
+    /// The maximum decompressed size of a compressed batch's records, in bytes.
     pub max_decompressed_bytes: i64,
-    /// What is checked of the schemas of records.
+    /// The schema validation that applies to records.
     pub validation: SchemaValidation,
     /// How batches reach the bucket of a cluster.
     pub write_path: WritePath,
@@ -66,7 +66,7 @@ pub enum WritePath {
 }
 
 impl WritePath {
-    /// Takes a legal value of the key.
+    /// Parses a value of `ottla.write.path` that has already been validated.
     pub fn named(name: &str) -> WritePath {
         match name.trim() {
             "fast" => WritePath::Fast,
@@ -90,12 +90,12 @@ pub enum TopicCompression {
     Snappy,
     /// Lz4.
     Lz4,
-    /// Zstandard of a level.
+    /// Zstandard, with its compression level.
     Zstd(i32),
 }
 
 impl TopicSettings {
-    /// Checks what keys say about each other.
+    /// Checks the constraints between keys.
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
         let CompactionLimits { min_lag, max_lag, .. } = self.compaction;
         if min_lag <= max_lag {

@@ -21,7 +21,7 @@ pub struct TopicKey {
 }
 
 impl TopicKey {
-    /// Whether Apache Kafka has this key. DescribeConfigs names another key only for a topic that sets it.
+    /// Whether Apache Kafka has this key. DescribeConfigs lists non-Kafka keys only for topics that set them.
     pub fn is_of_kafka(&self) -> bool {
         !self.name.starts_with("confluent.") && !self.name.starts_with("ottla.")
     }

@@ -80,7 +80,7 @@ impl Groups {
         }
     }
 
-    /// A group for which offsets are stored exists, if it did not before.
+    /// Storing offsets for an unknown group creates the group.
     pub(crate) fn apply_offsets(&mut self, record: &OffsetRecord, reach: &Reach) {
         let (group_id, offsets) = match record {
             OffsetRecord::OffsetsCommitted(committed) => (&committed.group_id, &committed.offsets),
@@ -114,8 +114,8 @@ impl Groups {
         }
     }
 
-    /// The log refused a record of the last step. A group that decided what was not stored is again as its last stored
-    /// generation left it, as after a restart; returns whose requests it had held.
+    /// Handles the log's rejection of a record from the last step. Each group with an unstored decision reverts to its
+    /// last stored generation, as it would after a restart. Returns the tickets of those groups' pending requests.
     pub(crate) fn refused(&mut self) -> Vec<TicketId> {
         let undone = self.groups.extract_if(.., |_, group| group.has_proposed());
         let undone: Vec<(String, Group)> = undone.collect();

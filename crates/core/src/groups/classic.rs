@@ -14,13 +14,13 @@
 //!        └── (Preparing only: a group empties by way of a generation without members)
 //! ```
 //!
-//! A deleted group is Dead in Kafka's words; here it is gone. Events, each in its own file with a `match` over all
-//! states: join, sync, heartbeat, leave, and in `expire` the timers: member session, promised id, join phase, sync
-//! phase.
+//! Kafka marks a deleted group as Dead, whereas here it is simply removed. Each event has its own file, with a `match`
+//! over all states: `join`, `sync`, `heartbeat` and `leave`. `expire` handles the timers for member sessions, promised
+//! ids, the join phase and the sync phase.
 //!
-//! A step changes only volatile state: waiting requests, times of heartbeats, and a generation whose assignment is
-//! awaited. A complete, changed or emptied generation is a record; applying the record changes the stored state and the
-//! live one that follows from it.
+//! A step changes only volatile state: pending requests, heartbeat times, and a generation that is waiting for its
+//! assignment. When a generation completes, changes or becomes empty, the step emits a record. Applying that record
+//! updates the stored state and the live state derived from it.
 
 pub(super) mod consumer_protocol;
 mod expire;
@@ -52,9 +52,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The first rebalance of a group waits for more members (group.initial.rebalance.delay.ms).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Initial {
-    /// The wait under way.
+    /// The length of the current wait.
     pub(super) delay: Millis,
-    /// What may still be added to it.
+    /// How much further the wait can be extended.
     pub(super) remaining: Millis,
     /// True if a member joined during this wait.
     pub(super) newcomer: bool,
@@ -63,9 +63,9 @@ pub(super) struct Initial {
 /// The join phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct JoinPhase {
-    /// Set if the group was empty before: then a timer ends the phase, not the last member that joins.
+    /// Set if the group was empty. In that case the phase ends on a timer instead of when the last member joins.
     pub(super) initial: Option<Initial>,
-    /// When the phase ends without those who have not joined.
+    /// When the phase ends even if some members have not joined.
     pub(super) until: Millis,
 }
 
@@ -110,7 +110,7 @@ pub(crate) struct ClassicGroup {
     pub(super) next: Option<Millis>,
     /// The durable state; none for a group that was not stored yet.
     pub(super) stored: Option<ClassicGroupUpdated>,
-    /// A step has proposed a record that is not applied yet. The group takes no further decision before that.
+    /// Set while a proposed record has not been applied. The group makes no further decisions until then.
     pub(super) proposed: bool,
 }
 
@@ -191,7 +191,7 @@ impl ClassicGroup {
         self.is_empty() && self.promised.is_empty() && self.stored.is_none() && !self.proposed
     }
 
-    /// True if members run the protocol that topics and offsets can be read from.
+    /// True if the members use the `consumer` protocol, whose topics and offsets the broker can interpret.
     pub(crate) fn is_consumer(&self) -> bool {
         self.protocol_type.as_deref() == Some("consumer")
     }
@@ -210,12 +210,12 @@ impl ClassicGroup {
         }
     }
 
-    /// The member of a static id.
+    /// The static member with this instance id.
     pub(super) fn static_member(&self, instance_id: &str) -> Option<&Member> {
         self.members.get(self.index.static_member(instance_id)?)
     }
 
-    /// Checks the identity of a member (KIP-345): a static id decides first, then the member id.
+    /// Checks a member's identity (KIP-345): first the instance id, if any, and then the member id.
     pub(super) fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), MemberError> {
         if let Some(instance_id) = instance_id {
             let known = self.static_member(instance_id).ok_or(MemberError::Unknown)?;
@@ -226,7 +226,7 @@ impl ClassicGroup {
         if self.members.contains_key(member_id) { Ok(()) } else { Err(MemberError::Unknown) }
     }
 
-    /// Checks the generation of a request against that of the group.
+    /// The request's generation and the group's, for reporting in a rejection.
     pub(super) fn generation(&self, given: i32) -> Facts {
         Facts::Generation { given, current: self.generation }
     }
@@ -235,7 +235,7 @@ impl ClassicGroup {
         self.leader.as_deref() == Some(member_id)
     }
 
-    /// Members whose JoinGroup waits.
+    /// The number of members with a pending JoinGroup.
     pub(super) fn joining_count(&self) -> usize {
         self.index.joining
     }
@@ -251,7 +251,7 @@ impl ClassicGroup {
         timeouts.max().unwrap_or_default().max(Millis(1))
     }
 
-    /// Takes a member out, or a promised id back. Requests that wait for it are refused.
+    /// Removes a member or withdraws a promised id. The member's pending requests are rejected.
     pub(super) fn remove(&mut self, member_id: &str, turn: &mut Turn) {
         self.promised.remove(member_id);
         if let State::Completing(syncing) | State::Stable(syncing) = &mut self.state {
@@ -270,19 +270,19 @@ impl ClassicGroup {
     }
 }
 
-/// What offsets need to know of a group.
+/// Queries used by the offsets state machine.
 impl ClassicGroup {
     /// True if the group is in state Stable.
     pub(crate) fn is_stable(&self) -> bool {
         matches!(self.state, State::Stable(_))
     }
 
-    /// True if the group has no member and no client that joins it.
+    /// True if the group has no members and no client is about to join.
     pub(crate) fn is_idle(&self) -> bool {
         self.is_empty() && self.promised.is_empty()
     }
 
-    /// True if what is stored of it is up to date.
+    /// True if the group's stored state is up to date.
     pub(crate) fn is_settled(&self) -> bool {
         !self.proposed
     }
@@ -292,7 +292,7 @@ impl ClassicGroup {
         self.subscribed.is_some()
     }
 
-    /// True if members subscribe to this topic, or may, since a consumer's metadata could not be read.
+    /// True if members subscribe to this topic. Also true if a consumer's metadata could not be parsed, since it might.
     pub(crate) fn is_subscribed(&self, topic: &str) -> bool {
         self.subscribed.as_ref().map_or(self.is_consumer(), |topics| topics.contains(topic))
     }

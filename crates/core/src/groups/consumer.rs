@@ -10,7 +10,7 @@
 //! ```
 //!
 //! A step collects its changes in a [`change::Change`], which becomes one record. [`ConsumerGroup::apply`] is the only
-//! function that changes durable state. Deadlines and the notes of what was checked are volatile.
+//! function that changes durable state. Deadlines and the markers that track completed checks are volatile.
 
 mod assignor;
 mod change;
@@ -53,7 +53,7 @@ pub(crate) struct ConsumerGroup {
     /// Member ids by instance id.
     static_members: BTreeMap<String, String>,
     subscriptions: Subscriptions,
-    /// The partitions that a member has assigned or is revoking (G-48).
+    /// The partitions that are assigned to a member or being revoked from one (G-48).
     owned: BTreeSet<TopicPartition>,
     pub(super) timers: MemberTimers,
     /// The catalog's count of topic changes when the hash of the subscribed topics was last checked.
@@ -136,7 +136,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// The log refused a record, so what the last step has checked may not be stored.
+    /// Forces the checks to run again after the log rejects a record, because their results may not have been stored.
     pub(super) fn forget_checks(&mut self) {
         self.topics_checked = None;
         self.regex_versions.clear();
@@ -182,7 +182,7 @@ impl ConsumerGroup {
         self.members.get(self.static_members.get(instance_id?)?)
     }
 
-    /// The member that a request names. The instance id decides, if there is one.
+    /// The member that a request refers to. The instance id takes precedence, if there is one.
     fn member(&self, member_id: &str, instance_id: Option<&str>) -> Result<&Consumer, MemberError> {
         let member =
             if instance_id.is_some() { self.static_member(instance_id) } else { self.members.get(member_id) };

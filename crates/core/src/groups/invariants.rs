@@ -28,7 +28,7 @@ impl Groups {
         }
     }
 
-    /// Members are fenced by their epochs, which come from those of the group.
+    /// A group's epochs must never decrease, because the epochs that fence its members are derived from them.
     pub(crate) fn check_decision(&self, record: &GroupRecord) {
         let group_id = record.group_id();
         let (old, new) = match (self.groups.get(group_id), record) {

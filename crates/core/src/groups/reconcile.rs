@@ -34,7 +34,7 @@ pub(super) fn is_reconciled<T: Eq>(current: &MemberAssignment<T>, target: &[T], 
         && current.assigned.iter().map(|(item, _)| item).eq(target)
 }
 
-/// Whether a revocation continues, so that its timer does too.
+/// Whether a revocation is still in progress, in which case its timer keeps running.
 pub(super) fn is_still_revoking<T: Ord>(old: &MemberAssignment<T>, new: &MemberAssignment<T>) -> bool {
     old.revoking.iter().any(|(item, _)| assignment_epoch(&new.revoking, item).is_some())
 }

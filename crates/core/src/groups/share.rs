@@ -1,7 +1,7 @@
 //! A share group (KIP-932): a queue over topics. Members acquire records for a limited time, and acknowledge each.
 //!
-//! Membership only tells each member which partitions to fetch from. It needs no revocation, because the locks of a
-//! [`SharePartition`] keep members apart. So a group is either Empty or Stable.
+//! Membership only tells each member which partitions to fetch from. No revocation is needed, because the locks in a
+//! [`SharePartition`] stop two members from holding the same record. A group is therefore either Empty or Stable.
 
 mod acknowledge;
 mod acquire;
@@ -167,7 +167,7 @@ impl ShareGroup {
         ShareGroupUpdated { group_id: self.id.clone(), epochs: self.epochs, ..ShareGroupUpdated::default() }
     }
 
-    /// Lets partitions start at these offsets.
+    /// Proposes these start offsets for the partitions.
     pub(super) fn initialize(&self, initialized: Vec<(TopicPartition, Offset)>) -> Proposal<()> {
         let new = initialized.iter().filter(|(at, _)| !self.partitions.contains_key(at)).count();
         let record = ShareGroupUpdated { initialized, ..self.unchanged() };
@@ -183,7 +183,7 @@ impl ShareGroup {
         (!partitions.is_empty()).then(|| DeliveriesUpdated { group_id: self.id.clone(), partitions }.into())
     }
 
-    /// Appends the ends of deliveries, and wakes the fetches that may acquire more because of them (G-114).
+    /// Appends a record for the deliveries that ended, and wakes fetches that can acquire more as a result (G-114).
     fn end_deliveries(&self, changes: StateChanges, turn: &mut Turn) {
         let window = turn.catalog.group_config(&self.id).share().window;
         let unblocks = |(at, ranges): &&(TopicPartition, Vec<DeliveryRange>)| {
@@ -197,7 +197,7 @@ impl ShareGroup {
         unblocked.into_iter().for_each(|at| turn.out.advanced(at));
     }
 
-    /// The log refused a record, so what the last step has checked may not be stored.
+    /// Forces the checks to run again after the log rejects a record, because their results may not have been stored.
     pub(super) fn forget_checks(&mut self) {
         self.topics_checked = None;
     }

@@ -50,7 +50,7 @@ pub struct StreamsGroup {
     resolution: Box<TopologyResolution>,
     /// The catalog's count of topic changes when the topology was resolved.
     topics_checked: Option<u64>,
-    /// The steady time before which no target is computed (G-156).
+    /// No target assignment is computed before this monotonic time (G-156).
     delayed_until: Millis,
     /// The member that has requested that the application stops.
     shutdown_requester: Option<String>,

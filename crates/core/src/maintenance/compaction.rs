@@ -1,6 +1,6 @@
 //! The compaction lane: finds the partitions that are due, and plans their passes.
 //!
-//! Small partitions share a job. A pass over a larger one is a sequence of jobs that hand on its keys:
+//! Small partitions share a job. A pass over a larger one is a sequence of jobs, each handing the keys to the next:
 //!
 //! ```text
 //!   collect keys: the dirty parts, range by range ──▶ clean: all parts, range by range, oldest first
@@ -21,11 +21,11 @@ use ottla_types::record::RunPart;
 use ottla_types::{Millis, Offset, TopicPartition, debug_check};
 use std::collections::{BTreeSet, VecDeque};
 
-/// The partitions, parts and batches that one poll examines in the search for partitions that are due.
-const SEARCH_PER_POLL: usize = 16_384;
+/// How many partitions, parts and batches one poll examines while searching for partitions that are due.
+const MAX_ENTRIES_PER_POLL: usize = 16_384;
 /// Small partitions share a job up to this size, so that their results are installed soon.
 const SHARED_JOB_BYTES: u64 = 256 << 20;
-/// How often a pass waits for disk space before it gives way to other partitions.
+/// How many times a pass waits for disk space before it yields to other partitions.
 const MAX_WAITS_FOR_ROOM: u32 = 3;
 
 /// A search through all partitions.
@@ -41,7 +41,7 @@ struct LongPass {
     at: TopicPartition,
     due: Cleanable,
     is_cleaning: bool,
-    /// Where the next range begins, or the one after the job that is running.
+    /// The start of the next range. While a job is running, this is just past that job's range.
     cursor: Offset,
     /// None while a job has it.
     state: Option<PassState>,
@@ -98,7 +98,7 @@ impl CompactionLane {
         let mut search = self.search.take().unwrap_or_default();
         let mut effort = 0;
         while let Some(at) = shard.partitions().after(search.after) {
-            if effort >= SEARCH_PER_POLL {
+            if effort >= MAX_ENTRIES_PER_POLL {
                 self.search = Some(search);
                 return context.wake_at(context.now);
             }
@@ -175,7 +175,7 @@ impl CompactionLane {
         let mut budget = Budget::new(context.limits.job_bytes, room_bytes, context.limits.read_bytes);
         let parts = &remaining[..remaining.iter().take_while(|part| budget.admit(part)).count()];
         let Some(last) = parts.last() else {
-            // The space of the last range returns only when its replacement is durable.
+            // The previous range's disk space is freed only once its replacement is durable.
             pass.waits_for_room += 1;
             pass.not_before = context.now.after(RETRY_DELAY);
             context.wake_at(pass.not_before);
@@ -208,7 +208,8 @@ impl CompactionLane {
         self.uncleanable.extend(report.uncleanable);
         self.has_shared_job = false;
         let Some(pass) = &mut self.pass else { return };
-        // A later range may be cleaned only if this one was: it may hold the tombstones for this one's values.
+        // Continue cleaning only if this range was installed, because later ranges may hold the tombstones for its
+        // values.
         pass.state = report.pass.filter(|_| !pass.is_cleaning || report.installed == 1);
         if pass.state.is_none() {
             self.pass = None;
@@ -260,7 +261,7 @@ fn ending_by(parts: &[RunPart], last: Offset) -> &[RunPart] {
     &parts[..parts.partition_point(|part| part.last_offset <= last)]
 }
 
-/// The parts of a pass; none if the pass would change nothing, or would meet a damaged part.
+/// The parts that a pass would compact. Empty if it would change nothing, or if one of them is damaged.
 fn parts_to_compact<'a>(context: &Context<'a>, at: TopicPartition, due: &Cleanable) -> &'a [RunPart] {
     let Some((_, partition)) = compacted(context.shard, at) else { return &[] };
     let parts = ending_by(partition.parts(), due.to);

@@ -124,7 +124,7 @@ impl Lanes {
         if report.is_none() {
             match lane {
                 Lane::Flush => self.erasure.note_failed_flush(),
-                // Each merge pauses by itself.
+                // A failed merge backs off individually, without pausing the lane.
                 Lane::Merge => {}
                 _ => _ = self.paused_until.insert(lane, now.after(RETRY_DELAY)),
             }

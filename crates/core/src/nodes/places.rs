@@ -1,8 +1,8 @@
 //! The places in a cluster, over which partitions are spread (decision 63).
 //!
-//! A node that becomes live without a place takes that of an absent node in its zone, and a new one only if there is
-//! none. So a cluster whose nodes are replaced under new addresses keeps its shape, and forgets the nodes that have
-//! left. No record names a place: they follow from the order of the nodes' records.
+//! A node that becomes live without a place takes over the place of an absent node in its zone, and gets a new place
+//! only if there is none. A cluster therefore keeps its layout when nodes are replaced under new addresses, and forgets
+//! the nodes that have left. Places are not stored: they are derived from the order of the node records.
 
 use ottla_types::record::Node;
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub(super) struct Places(Vec<i32>);
 
 impl Places {
-    /// Takes the record of a node. `table` has all nodes by id.
+    /// Applies a node's record. `table` holds all nodes by id.
     pub(super) fn update(&mut self, node: &Node, table: &BTreeMap<i32, Node>) {
         if !node.is_live || self.0.contains(&node.id) {
             return;

@@ -1,7 +1,7 @@
 //! The settings that must be equal on all nodes, because a replica enforces them or a successor inherits them.
 //!
-//! The log holds the accepted *versions* of them: one, or several while a change rolls through the nodes. A node may
-//! serve and lead if its settings equal those of their version, or if its version is newer than all.
+//! The log stores the accepted *versions* of these settings: normally one, or several during a rolling change. A node
+//! may serve and lead if its settings match those stored for its version, or if its version is newer than all of them.
 
 use crate::config::{Kind, Settings, broker_key, list_items};
 use ottla_types::record::SharedSettings;
@@ -10,11 +10,11 @@ use std::fmt::{self, Display};
 
 /// The key that numbers the versions.
 const VERSION_KEY: &str = "ottla.cluster.settings.version";
-/// Begins a digest. The id of its key and the digest follow, with a colon between them.
+/// Marks a value as a digest. It is followed by the key id, a colon, and the digest.
 const DIGEST_PREFIX: &str = "hmac:";
 
-/// Kafka's keys are shared, unless they begin with one of these: they describe the machine, its capacity or its
-/// certificate. A node is refused if it computes other values than the log has, so the choice of keys must be stable.
+/// Kafka's keys are shared unless they have one of these prefixes, which describe the machine, its capacity or its
+/// certificate. This list must stay stable, because a node is rejected if the values it computes differ from the log's.
 const LOCAL_PREFIXES: [&str; 19] = [
     "advertised.listeners",
     "broker.",
@@ -36,7 +36,7 @@ const LOCAL_PREFIXES: [&str; 19] = [
     "ssl.truststore.password",
     "ssl.truststore.type",
 ];
-/// Ottla's own keys tune one node, unless they begin with one of these.
+/// Ottla's own keys are local to a node unless they have one of these prefixes.
 const SHARED_OWN_PREFIXES: [&str; 5] =
     ["ottla.allow.", "ottla.clamp.", "ottla.history.", "ottla.producers.", "ottla.sasl."];
 
@@ -54,13 +54,13 @@ pub fn shared_settings(
             continue;
         };
         let value_in = |settings: &Settings| {
-            // The size in force of a buffer depends on the memory of the node.
+            // Use a buffer's configured size, because its effective size depends on the node's memory.
             let size = settings.given(name).filter(|_| settings.memory.value(name).is_some());
             let value = size.map(str::to_owned).or_else(|| settings.value(name));
             normal_form(key.name, key.kind, &value.unwrap_or_default())
         };
         let value = value_in(settings);
-        // The default of one listener may replace another value for all listeners.
+        // Keep a per-listener key even at its default, because it may override a different value set for all listeners.
         if name == key.name && value == value_in(&defaults) {
             continue;
         }
@@ -93,7 +93,7 @@ fn in_milliseconds(name: &str) -> &str {
     }
 }
 
-/// One spelling for values that mean the same.
+/// Normalizes a value so that equivalent spellings compare equal.
 fn normal_form(name: &str, kind: Kind, value: &str) -> String {
     let sorted = |separator: &str| {
         let items = value.split(separator).map(str::trim).filter(|item| !item.is_empty());
@@ -102,7 +102,7 @@ fn normal_form(name: &str, kind: Kind, value: &str) -> String {
     let text = value.trim();
     match kind {
         _ if name == "super.users" => sorted(";"),
-        // The first assignor is the default.
+        // Order matters here, because the first assignor is the default.
         Kind::List(_) if name.ends_with(".assignors") => list_items(value).collect::<Vec<_>>().join(","),
         Kind::List(_) => sorted(","),
         Kind::Boolean | Kind::OneOfAnyCase(_) => text.to_ascii_lowercase(),
@@ -143,7 +143,7 @@ impl Display for Difference {
 /// Why a node may neither serve nor lead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SettingsMismatch {
-    /// The cluster has other values under the node's version.
+    /// The cluster has different values for the node's settings version.
     Values {
         /// Never empty.
         differences: Vec<Difference>,
@@ -220,8 +220,8 @@ fn has_other_key(difference: &Difference) -> bool {
         .is_some_and(|(node, cluster)| node != cluster)
 }
 
-/// The versions that are accepted while these nodes are live; none stands for a node whose settings are not known yet.
-/// A newer version is added, and those that all nodes have left behind are dropped.
+/// The versions to accept, given the settings of the live nodes (`None` if not known yet). Adds newer versions, and
+/// drops those that every node has moved past.
 pub(super) fn next_accepted(
     accepted: &[SharedSettings],
     live: &[Option<&SharedSettings>],

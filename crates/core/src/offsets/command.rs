@@ -18,7 +18,7 @@ pub struct NewOffset {
     pub offset: Offset,
     /// Leader epoch of the last consumed record, -1 for none.
     pub leader_epoch: i32,
-    /// The client's own note; null counts as empty (T-166).
+    /// The client's metadata string. Null is treated as empty (T-166).
     pub metadata: String,
 }
 
@@ -36,7 +36,7 @@ pub struct TopicOffsets {
 pub struct CommitOffsets {
     /// True from version 9 on. A member of the consumer protocol may not use an older version (G-80).
     pub knows_member_epochs: bool,
-    /// Replaces `offsets.retention.minutes` for these offsets. Versions 2 to 4 can have it.
+    /// Overrides `offsets.retention.minutes` for these offsets. Only versions 2 to 4 have this field.
     pub retention: Option<Millis>,
     /// For which group, and as which member.
     pub member: MemberRef,
@@ -56,7 +56,7 @@ pub struct StageOffsets {
     /// True if the group's offsets must be in the transaction already (version 4 and below); else they are added
     /// (T-163).
     pub verify_only: bool,
-    /// For which group, and as which member; version 2 and below say nothing of the member.
+    /// The group and the committing member. Versions 2 and below do not identify the member.
     pub member: MemberRef,
     /// The offsets.
     pub topics: Vec<TopicOffsets>,
@@ -67,7 +67,7 @@ pub struct StageOffsets {
 pub struct DeleteOffsets {
     /// The group.
     pub group_id: String,
-    /// Topics, and partitions of theirs.
+    /// The partitions, by topic.
     pub topics: Vec<(TopicRef, Vec<i32>)>,
 }
 
@@ -82,23 +82,23 @@ pub enum OffsetCommand {
     DeleteOffsets(DeleteOffsets, Ticket<DeleteOffsetsReply>),
 }
 
-/// For each topic of [`CommitOffsets`] and each of its partitions a result, in order.
+/// One result per partition of [`CommitOffsets`], grouped by topic, in request order.
 pub type CommitOffsetsReply = Vec<Vec<Result<(), Rejection<OffsetError>>>>;
-/// For each topic of [`StageOffsets`] and each of its partitions a result, in order.
+/// One result per partition of [`StageOffsets`], grouped by topic, in request order.
 pub type StageOffsetsReply = Vec<Vec<Result<(), Rejection<OffsetError>>>>;
-/// For each topic of [`DeleteOffsets`] and each of its partitions a result, in order.
+/// One result per partition of [`DeleteOffsets`], grouped by topic, in request order.
 pub type DeleteOffsetsReply = Result<Vec<Vec<Result<(), OffsetDeleteError>>>, DeleteOffsetsError>;
 
-/// Why an offset was not taken. What concerns the whole request is said of each partition that exists (T-160).
+/// Why an offset was rejected. A request-level error is reported for each partition that exists (T-160).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetError {
     /// There is no such topic (T-161).
     UnknownTopic,
     /// The topic has no such partition (T-161).
     UnknownPartition,
-    /// The note is too long (T-166).
+    /// The metadata is too long (T-166).
     MetadataTooLarge,
-    /// The group id is empty, which only a plain commit may have (T-162).
+    /// The group id is empty, which is allowed only outside a transaction (T-162).
     InvalidGroupId,
     /// The transaction does not take offsets from this producer (T-163).
     Transaction(TransactionError),

@@ -8,11 +8,11 @@ use crate::groups::{Group, Groups, RetentionStart};
 use ottla_types::record::{GroupDeleted, OffsetsDeleted};
 use ottla_types::{Millis, TopicPartition};
 
-/// One tick ends its search for old offsets when it has seen this many groups and offsets. The next one continues.
-const EXPIRE_AT_ONCE: usize = 2048;
+/// A tick stops scanning for expired offsets after this many groups and offsets. The next tick continues the scan.
+const MAX_ENTRIES_PER_TICK: usize = 2048;
 
 impl Offsets {
-    /// Looks for old offsets if it is time. `wall` is the wall time at `now`: offsets are judged by it.
+    /// Scans for expired offsets if a scan is due. Their age is measured against `wall`, the wall time at `now`.
     pub(crate) fn tick(
         &mut self,
         now: Millis,
@@ -29,7 +29,7 @@ impl Offsets {
                 for (group_id, group) in groups.stored_after(self.expired_up_to.take().as_deref()) {
                     self.expire_group(wall, group_id, group, catalog, out);
                     work += 1 + self.groups.get(group_id).map_or(0, |offsets| offsets.committed().len());
-                    if work >= EXPIRE_AT_ONCE {
+                    if work >= MAX_ENTRIES_PER_TICK {
                         self.expired_up_to = Some(group_id.clone());
                         return;
                     }
@@ -45,7 +45,7 @@ impl Offsets {
         self.next_expiry = Some(now.after(span));
     }
 
-    /// When old offsets have to be looked for; at once after start, to begin the interval.
+    /// When the next expiry scan is due. Due immediately after startup, so that the first tick starts the interval.
     pub(crate) fn deadline(&self, groups: &Groups) -> Option<Millis> {
         groups.ids().next()?;
         Some(self.next_expiry.unwrap_or_default())
@@ -61,7 +61,7 @@ impl Offsets {
     ) {
         let Some(start) = group.retention_start() else { return };
         let (old, remaining) = self.groups.get(group_id).map_or((Vec::new(), 0), |offsets| {
-            // Staged offsets stay, and keep the committed offset of their partition.
+            // Staged offsets never expire, and they stop their partition's committed offset from expiring.
             let is_old = |partition: &TopicPartition, offset: &PositionedOffset| {
                 let default = catalog.settings().offsets_retention;
                 let (since, retention) = match start {

@@ -94,7 +94,7 @@ impl GroupOffsets {
         self.committed.is_empty() && self.staged.is_empty()
     }
 
-    /// Commits an offset, or stages it for a producer. True if it replaces none.
+    /// Commits an offset, or stages it for a producer. Returns true if it did not replace an existing offset.
     pub(super) fn put(
         &mut self,
         stager: Option<ProducerId>,
@@ -129,7 +129,7 @@ impl GroupOffsets {
         partitions
     }
 
-    /// Drops the committed and staged offsets of these partitions. Returns the producers that then stage none.
+    /// Drops the committed and staged offsets of these partitions. Returns the producers left with no staged offsets.
     pub(super) fn forget(&mut self, partitions: RangeInclusive<TopicPartition>) -> Vec<ProducerId> {
         for (_, offset) in self.committed.extract_if(partitions.clone(), |_, _| true) {
             self.offset_bytes -= offset.bytes();
@@ -147,8 +147,8 @@ impl GroupOffsets {
         finished
     }
 
-    /// Ends a producer's transaction. A committed one's offset takes effect unless a later record has committed another
-    /// (T-185). Returns the topics of an aborted one's offsets.
+    /// Ends a producer's transaction. On commit, each staged offset takes effect unless a later record has committed
+    /// another (T-185). On abort, returns the topics of the discarded offsets.
     pub(super) fn end_transaction(&mut self, producer_id: ProducerId, commit: bool) -> Vec<TopicId> {
         let mut dropped = Vec::new();
         for (at, offset) in self.staged.remove(&producer_id).unwrap_or_default() {

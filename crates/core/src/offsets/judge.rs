@@ -20,12 +20,12 @@ use ottla_types::record::{
 };
 use ottla_types::{Millis, ProducerId, TopicId, TopicPartition};
 
-/// Results in the order asked.
+/// Results in request order.
 type Results<E> = Vec<Vec<Result<(), E>>>;
 type Refusal = Rejection<OffsetError>;
 
 impl Offsets {
-    /// Judges a command and replies to it.
+    /// Handles a command and replies to it.
     pub(crate) fn step(
         &self,
         now: Millis,
@@ -64,7 +64,7 @@ impl Offsets {
         result
     }
 
-    /// Judges each partition; `gone` gets those that have something to delete.
+    /// Validates each partition, and adds those that have an offset to delete to `gone`.
     fn judge_delete(
         &self,
         ask: &DeleteOffsets,
@@ -149,8 +149,8 @@ fn stage_offsets(
     results
 }
 
-/// The transaction comes before the group: a fenced member's request may start it although its offsets are refused
-/// (T-164).
+/// Checks the transaction before the group, so a fenced member's request can start a transaction even though its
+/// offsets are rejected (T-164).
 fn admit_stage(
     now: Millis,
     ask: &StageOffsets,
@@ -191,7 +191,7 @@ fn admit_member(
         .map_err(|refusal| refusal.map(OffsetError::Fenced))
 }
 
-/// False if nothing asked for exists: then neither the transaction nor the group is looked at (T-161).
+/// Whether any requested partition exists. If none does, neither the transaction nor the group is checked (T-161).
 fn any_exists(catalog: &Catalog, topics: &[TopicOffsets]) -> bool {
     topics.iter().any(|asked| {
         let topic = catalog.topic_by(&asked.topic);
@@ -199,14 +199,14 @@ fn any_exists(catalog: &Catalog, topics: &[TopicOffsets]) -> bool {
     })
 }
 
-/// Takes room for the offsets of one request.
+/// Reserves memory for the offsets of one request.
 struct OffsetMemory<'a> {
-    /// The offsets that those of the request replace.
+    /// The existing offsets that the request may replace.
     old: Option<&'a ByPartition>,
     growth: Growth,
-    /// What the first accepted offset adds besides itself, in bytes.
+    /// The one-time overhead charged to the first accepted offset, in bytes.
     first_bytes: usize,
-    /// The same for each topic.
+    /// The overhead per topic, in bytes.
     topic_bytes: usize,
     last_topic: Option<TopicId>,
 }
@@ -240,8 +240,8 @@ impl<'a> OffsetMemory<'a> {
     }
 }
 
-/// Each offset by itself: a partition that does not exist, what is wrong with the whole request, a note that is too
-/// long, and its memory.
+/// Validates each offset. Errors take precedence in this order: unknown partition, request-level error, metadata too
+/// long, out of memory.
 fn judge_offsets(
     Others { catalog, wall, .. }: &Others<'_>,
     topics: Vec<TopicOffsets>,

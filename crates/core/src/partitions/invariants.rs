@@ -47,7 +47,7 @@ impl Partitions {
         }
     }
 
-    /// A step appends at most one batch to a partition, so the stored state is the one that the batch follows.
+    /// A step appends at most one batch per partition, so the batch can be checked against the stored state.
     fn check_batch(&self, batch: &BatchAppended) {
         let partition = self.stored(batch.partition);
         let end = partition.map(Partition::next_offset);

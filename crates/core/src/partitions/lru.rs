@@ -5,35 +5,35 @@ use ottla_types::{Millis, ProducerId, TopicPartition};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-/// Entries that one search looks at, at most.
-const LOOKS: usize = 4096;
+/// The maximum number of entries that one search examines.
+const MAX_SCANNED_ENTRIES: usize = 4096;
 
-/// Producers by the time of their last use as it was when it was last looked at: an append costs nothing here. Entries
-/// of producers that were forgotten meanwhile stay until a search meets them.
+/// Producers, ordered by last use. The times are refreshed lazily during searches, so appends cost nothing here. Stale
+/// entries for removed producers also remain until a search reaches them.
 #[derive(Debug, Default)]
 pub(super) struct ProducerLru {
     order: BTreeSet<(Millis, TopicPartition, ProducerId)>,
 }
 
 impl ProducerLru {
-    /// At least the number of producers that may be forgotten.
+    /// An upper bound on the number of evictable producers.
     pub(super) fn len(&self) -> usize {
         self.order.len()
     }
 
-    /// A partition has a new producer.
+    /// Tracks a partition's new producer, if it is evictable.
     pub(super) fn note(&mut self, at: TopicPartition, state: &ProducerState) {
         if is_dispensable(state) {
             self.order.insert((state.last_append, at, state.producer_id));
         }
     }
 
-    /// A partition forgets a producer.
+    /// Stops tracking a producer that a partition has removed.
     pub(super) fn drop(&mut self, at: TopicPartition, state: &ProducerState) {
         self.order.remove(&(state.last_append, at, state.producer_id));
     }
 
-    /// The least recently used, `most` at most, so that no more than `leave` are left.
+    /// Selects up to `most` of the least recently used producers, stopping once only `leave` would remain.
     pub(super) fn least<'a>(
         &mut self,
         leave: usize,
@@ -42,7 +42,7 @@ impl ProducerLru {
     ) -> Vec<(Millis, TopicPartition, ProducerId)> {
         let mut found = Vec::new();
         let mut from = Bound::Unbounded;
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_SCANNED_ENTRIES {
             if found.len() >= most || self.order.len() - found.len() <= leave {
                 break;
             }
@@ -63,7 +63,7 @@ impl ProducerLru {
     }
 }
 
-/// Whether only the recognition of its last batches is lost with it: it never took part in a transaction.
+/// Whether the producer never took part in a transaction, so that evicting it loses only duplicate detection.
 fn is_dispensable(state: &ProducerState) -> bool {
     state.transaction_start.is_none() && state.coordinator_epoch < 0
 }

@@ -6,7 +6,8 @@
 //!      ├──────────────────┼────────────────────┼──────────────────┤
 //! ```
 //!
-//! The high watermark is volatile: it follows what the host calls durable. All else comes from records alone.
+//! The high watermark is volatile: it follows the position that the host reports as durable. Everything else is derived
+//! from records alone.
 
 use super::aborted::AbortedIndex;
 use super::index::{Index, ReleasedData};
@@ -44,7 +45,7 @@ struct LastAppend {
 }
 
 impl Partition {
-    /// When a record with this timestamp was appended, assuming that it was as late as the last batch.
+    /// Estimates when a record with this timestamp was appended, assuming the same delay as for the last batch.
     pub(crate) fn estimate_arrival(&self, timestamp: Millis) -> Millis {
         let LastAppend { at, max_timestamp } = self.last_append;
         let lateness = if max_timestamp < Millis(0) { Millis(0) } else { at.since(max_timestamp) };
@@ -66,7 +67,7 @@ impl Partition {
         self.high_watermark
     }
 
-    /// The end of what is decided: below it no transaction is open, nor one whose end is not durable (T-200, T-213).
+    /// The last stable offset. Every transaction below it has ended, and its marker is durable (T-200, T-213).
     pub fn last_stable(&self) -> Offset {
         let unstable = self.open.first().unwrap_or(self.high_watermark).max(self.log_start);
         unstable.min(self.high_watermark)
@@ -92,12 +93,12 @@ impl Partition {
         self.index.tail().iter()
     }
 
-    /// Its parts from the one that holds `offset`, or else follows it.
+    /// Its parts, starting with the first that contains or follows `offset`.
     pub(crate) fn parts_from(&self, offset: Offset) -> &[RunPart] {
         self.index.parts_from(offset)
     }
 
-    /// As [`Partition::tail`], from the batch that holds `offset`, or else follows it.
+    /// Like [`Partition::tail`], starting with the first batch that contains or follows `offset`.
     pub(crate) fn tail_from(&self, offset: Offset) -> impl Iterator<Item = StoredBatch> {
         self.index.tail().from(offset)
     }
@@ -107,19 +108,18 @@ impl Partition {
         self.index.has_adopted()
     }
 
-    /// How many batches and markers lie in no run.
+    /// The number of batches and markers that are not in runs.
     pub fn tail_entries(&self) -> usize {
         self.index.tail().len()
     }
 
-    /// Bytes of the batches and markers that lie in no run.
+    /// The size of the batches and markers that are not in runs, in bytes.
     pub fn tail_bytes(&self) -> u64 {
         self.index.tail().bytes()
     }
 
-    /// Whether parts can take the place of what a range holds: the range cuts no part and no batch, no batch of the
-    /// tail comes before it, and the parts lie in it one after the other. A record with anything else
-    /// has no effect.
+    /// Whether the parts can replace the contents of the range. The range must not split a part or batch, no tail batch
+    /// may precede it, and the parts must lie within it in order. Otherwise the record has no effect.
     pub fn takes(&self, installed: &PartsInstalled) -> bool {
         self.index.takes(installed)
     }
@@ -129,7 +129,7 @@ impl Partition {
         self.list_bytes() + self.producers.count() * PRODUCER_BYTES
     }
 
-    /// The memory of its parts and aborted transactions, in bytes. Their lists take at most twice their content.
+    /// The memory used by its parts and aborted transactions, in bytes. A list allocates at most twice what it holds.
     pub(super) fn list_bytes(&self) -> usize {
         let content = size_of_val(self.parts()) + self.aborted.len() * size_of::<AbortedTransaction>();
         2 * content + self.parts().len() * REVERSE_INDEX_BYTES
@@ -163,7 +163,7 @@ impl Partition {
         self.producers.judge(summary, first_must_be_zero)
     }
 
-    /// Takes in a batch; no judgement here (T-58).
+    /// Applies a batch without validating it (T-58).
     pub(crate) fn apply_batch(&mut self, appended: &BatchAppended, place: BatchPlace) -> StoredBatch {
         let last_offset = appended.base_offset.plus(i64::from(appended.summary.last_offset_delta));
         let stored = StoredBatch {
@@ -182,7 +182,7 @@ impl Partition {
         stored
     }
 
-    /// Takes in a marker (T-128).
+    /// Applies a transaction marker (T-128).
     pub(crate) fn apply_marker(&mut self, marker: &Marker, offset: Offset) {
         self.index.push(&StoredBatch {
             base_offset: offset,
@@ -209,7 +209,7 @@ impl Partition {
         self.index.drop_below(self.log_start)
     }
 
-    /// Puts parts in the place of what a range held; returns that, or nothing if they do not fit.
+    /// Replaces the contents of a range with new parts. Returns the replaced data, or `None` if the parts do not fit.
     pub(crate) fn apply_installed(&mut self, installed: &PartsInstalled) -> Option<ReleasedData> {
         let released = self.index.install(installed, self.log_start)?;
         if installed.parts.iter().all(|part| part.clean) {
@@ -218,8 +218,8 @@ impl Partition {
         Some(released)
     }
 
-    /// Compaction took all aborted data out of a range: no reader has to learn of transactions whose data lay in it
-    /// alone. One that ends behind the range may have data there (T-212).
+    /// Forgets the aborted transactions whose data lay entirely in a compacted range, because compaction has removed
+    /// that data. A transaction that ends after the range is kept, since it may have more data there (T-212).
     fn forget_aborted(&mut self, PartsInstalled { from, to, .. }: &PartsInstalled) {
         let nothing_before = self.index.parts().first().is_none_or(|part| part.base_offset >= *from);
         let nothing_before = nothing_before && !self.has_adopted();
@@ -236,7 +236,7 @@ impl Partition {
         }
     }
 
-    /// Everything below `end` is durable. True if that is news.
+    /// Marks everything below `end` as durable. Returns true if the high watermark moved.
     pub(crate) fn advance(&mut self, end: Offset) -> bool {
         debug_check!(end <= self.next_offset, "only appended records become durable");
         if end <= self.high_watermark {
@@ -272,7 +272,7 @@ impl Partition {
         aborted.iter().for_each(|one| self.aborted.push(*one));
     }
 
-    /// All that it holds, when it goes.
+    /// All the data to release when the partition is deleted.
     pub(crate) fn release(&self) -> ReleasedData {
         self.index.release()
     }

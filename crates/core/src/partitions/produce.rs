@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 type Refusal = Rejection<ProduceError>;
 
-/// A batch on its way: where it goes, or why it goes nowhere.
+/// A batch being processed, with either its target partition or the reason it was rejected.
 struct Entry {
     place: Result<TopicPartition, Refusal>,
     batch: ProduceBatch,
@@ -23,7 +23,7 @@ struct Entry {
 }
 
 impl Entry {
-    /// Where it goes, if it is transactional and not refused.
+    /// The target partition, if the batch is transactional and has not been rejected.
     fn transactional_place(&self) -> Option<TopicPartition> {
         self.place.ok().filter(|_| self.batch.summary.transactional)
     }
@@ -77,7 +77,7 @@ impl Partitions {
         }
     }
 
-    /// Asks the transaction about the transactional batches that are left (T-62 to T-72).
+    /// Checks the remaining transactional batches against their transaction (T-62 to T-72).
     fn admit_batches(&self, entries: &mut [Entry], admission: &mut Admission<'_>) {
         let mut asked = Vec::new();
         for entry in entries.iter_mut() {
@@ -108,7 +108,7 @@ impl Partitions {
         }
     }
 
-    /// A transaction that is open at the partition needs no further question (T-62, T-63).
+    /// A transaction that is already open on the partition needs no further verification (T-62, T-63).
     fn known_to_partition(&self, at: TopicPartition, batch: &BatchSummary) -> ProducerStanding {
         let partition = self.stored(at);
         let Some(known) = partition.and_then(|partition| partition.producer(batch.producer_id)) else {
@@ -133,7 +133,7 @@ impl Partitions {
         let at = place?;
         let topic = catalog.topic(at.topic).ok_or(ProduceError::UnknownTopic)?;
         let partition = self.stored(at).ok_or(ProduceError::UnknownPartition)?;
-        // The broker's own timestamps are right, even if its clock has been set since it read them.
+        // The broker's own timestamps are trusted, even if its clock has changed since it generated them.
         check_against_topic(if by_broker { batch.earliest } else { now }, topic, &batch)?;
         let from_zero = batch.summary.transactional && check == TransactionCheck::Add;
         let judged = partition.judge_batch(&batch.summary, from_zero);
@@ -170,7 +170,8 @@ struct Admission<'a> {
     out: &'a mut Effects,
 }
 
-/// The batches with what is refused before any transaction is asked about (T-49, T-56, T-57, T-60, T-61).
+/// Builds an entry for each batch, applying the checks that precede transaction verification (T-49, T-56, T-57, T-60,
+/// T-61).
 fn entries(has_id: bool, by_broker: bool, batches: Vec<ProduceBatch>, catalog: &Catalog) -> Vec<Entry> {
     let transactional = batches.iter().filter(|batch| batch.summary.transactional);
     let owners: BTreeSet<_> = transactional.map(|batch| owner(&batch.summary)).collect();
@@ -215,9 +216,9 @@ fn place(batch: &ProduceBatch, by_broker: bool, catalog: &Catalog) -> Result<Top
 enum ProducerStanding {
     /// It has a transaction of this epoch open here.
     Open,
-    /// Its epoch went on, to this one.
+    /// The partition has seen this newer epoch.
     Stale(ProducerEpoch),
-    /// Nothing that settles it.
+    /// The partition's state is inconclusive, so the transaction must be checked.
     No,
 }
 
@@ -225,7 +226,7 @@ fn owner(summary: &BatchSummary) -> (ProducerId, ProducerEpoch) {
     (summary.producer_id, summary.producer_epoch)
 }
 
-/// What a client's batch may never be, whatever the topic (T-49, T-57).
+/// Rejects client batches that are invalid for any topic (T-49, T-57).
 fn check_shape(batch: &BatchSummary) -> Result<(), Refusal> {
     let invalid = |rule, why| Err(Rejection::by(rule, ProduceError::Invalid(why), Facts::None));
     if batch.control {
@@ -244,7 +245,7 @@ fn check_shape(batch: &BatchSummary) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The topic's bounds on size, time and keys.
+/// Checks the topic's rules for batch size, timestamps and keys.
 fn check_against_topic(now: Millis, topic: &Topic, batch: &ProduceBatch) -> Result<(), Refusal> {
     let settings = &topic.settings;
     let summary = &batch.summary;
@@ -261,7 +262,7 @@ fn check_against_topic(now: Millis, topic: &Topic, batch: &ProduceBatch) -> Resu
     check_times(now, settings, batch)
 }
 
-/// Timestamps of the producer lie near the broker's clock, each record's that has one.
+/// Checks that every timestamp set by the producer is close enough to the broker's clock.
 fn check_times(now: Millis, settings: &TopicSettings, batch: &ProduceBatch) -> Result<(), Refusal> {
     let latest = batch.summary.max_timestamp;
     let appends = settings.timestamp_type == TimestampType::LogAppendTime;
@@ -284,7 +285,7 @@ fn check_times(now: Millis, settings: &TopicSettings, batch: &ProduceBatch) -> R
     Err(Rejection::on(ProduceError::BadTimestamp { least, most }, Facts::Clock { given, now, most: span }))
 }
 
-/// The batch at the partition's end, with the timestamps it is stored with.
+/// Assigns the batch the partition's next offset, and the timestamps that it will be stored with.
 fn placed(
     now: Millis,
     topic: &Topic,

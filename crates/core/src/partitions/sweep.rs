@@ -11,39 +11,39 @@ use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 use std::collections::BTreeMap;
 
 /// How often idle producers are looked for (Kafka's interval).
-const PRODUCERS_EVERY: Millis = Millis(600_000);
+const EXPIRY_INTERVAL: Millis = Millis(600_000);
 
-/// Producers that one tick forgets at most because there are too many: a bound on the size of a step.
-const EVICT_AT_ONCE: usize = 1024;
+/// The maximum number of excess producers evicted per tick. This bounds the size of a step.
+const MAX_EVICTIONS: usize = 1024;
 
 /// A producer that wrote within this time may still retry a batch: librdkafka's default `message.timeout.ms`.
 const RETRY_TIME: Millis = Millis(300_000);
-/// How often producers are looked at while there are too many, but all are spared.
+/// How often eviction is retried while there are too many producers but all of them are spared.
 const EVICTION_INTERVAL: Millis = Millis(1000);
 
-/// Partitions that one tick searches at most.
+/// The maximum number of partitions scanned per tick.
 const PARTITIONS_AT_ONCE: usize = 2048;
 
-/// A tick ends its search once this many positions of groups have to be looked up for it.
+/// A tick stops scanning once it has caused this many group position lookups.
 const POSITIONS_AT_ONCE: usize = 16_384;
 
-/// Stands in for `retention.ms` of an imported topic that has only a limit of size: Kafka's default.
+/// Kafka's default `retention.ms`, used for an imported topic that has only a size limit.
 const DEFAULT_RETENTION: Millis = Millis(7 * 24 * 3_600_000);
 
 /// What retention needs to know about groups.
 pub(crate) struct Readers<C, F> {
-    /// The number of groups that read a topic. Before a log start moves, the position of each is looked up: to spare
-    /// imported records, and by the host, which warns about records that are deleted unread.
+    /// The number of groups that read a topic. Before a log start offset moves, each group's position is looked up,
+    /// both to spare imported records and so that the host can warn about records that are deleted unread.
     pub(crate) count: C,
     pub(crate) imported: Option<ImportedRecords<F>>,
 }
 
-/// Kafka deletes whole segments, so a copy of it has records that are past their retention and that groups have still
-/// to read. Retention spares those for as long as the source could have kept them.
+/// Kafka deletes whole segments, so an import can contain records that are past retention but that groups have not read
+/// yet. Retention spares them for as long as the source could have kept them.
 pub(crate) struct ImportedRecords<F> {
     /// The wall time at which the copy last caught up.
     pub(crate) switch: Millis,
-    /// The lowest position of a group in a partition, from its log start on.
+    /// Returns the lowest group position in a partition that is at or above its log start offset.
     pub(crate) first_unread: F,
 }
 
@@ -60,7 +60,7 @@ impl<F: Fn(TopicPartition, Offset) -> Option<Offset>> ImportedRecords<F> {
             return None;
         }
         let unread = (self.first_unread)(at, partition.log_start())?;
-        // Kafka exceeds the limit of size by less than a segment.
+        // Kafka can exceed `retention.bytes`, but by less than one segment.
         let bytes =
             topic.retention_bytes.map(|bytes| bytes.saturating_add_unsigned(topic.compaction.segment_bytes));
         Some(
@@ -71,7 +71,7 @@ impl<F: Fn(TopicPartition, Offset) -> Option<Offset>> ImportedRecords<F> {
     }
 }
 
-/// The regular searches. Volatile: a restart searches at once.
+/// The periodic scans. Their state is volatile, so they run immediately after a restart.
 #[derive(Debug, Default)]
 pub(super) struct Sweeps {
     retention: Sweep,
@@ -84,7 +84,7 @@ pub(super) struct Sweeps {
 #[derive(Clone, Copy, Debug, Default)]
 struct Sweep {
     due: Millis,
-    /// The last partition that the search has seen, while it is not complete.
+    /// The last partition visited, while a scan is in progress.
     after: Option<TopicPartition>,
 }
 
@@ -129,7 +129,7 @@ impl Partitions {
         self.sweeps.producers.due = now.after(span);
     }
 
-    /// `wall` is the wall time at `now`: old records and idle producers are judged by it.
+    /// The age of records and idle producers is measured against `wall`, the wall time at `now`.
     pub(crate) fn tick(
         &mut self,
         now: Millis,
@@ -155,7 +155,7 @@ impl Partitions {
             }
             count(at.topic)
         });
-        self.sweeps.producers.advance(&self.table, now, now.after(PRODUCERS_EVERY), |partition, state| {
+        self.sweeps.producers.advance(&self.table, now, now.after(EXPIRY_INTERVAL), |partition, state| {
             let producers = state.idle_producers(wall, settings.producer_id_expiration);
             if !producers.is_empty() {
                 out.append(ProducersExpired { partition, producers });
@@ -164,10 +164,10 @@ impl Partitions {
         });
     }
 
-    /// Forgets the least recently used producers when there are too many. Those with transactions stay: theirs are
-    /// bounded by the transactional ids.
+    /// Evicts the least recently used producers when there are too many. Transactional producers are exempt, because
+    /// the number of transactional ids bounds them.
     ///
-    /// Unless the limit was given, producers that may still retry can also take half of `free_bytes`.
+    /// Unless the limit is set explicitly, producers that may still retry can also use half of `free_bytes`.
     pub(crate) fn evict_producers(
         &mut self,
         now: Millis,
@@ -186,8 +186,8 @@ impl Partitions {
         let spares_active = !self.has_producers_over(most_active);
         let limit = if spares_active { most } else { most_active };
         let table = &self.table;
-        // Some more than need be, so that not every new producer costs a record.
-        let oldest = self.lru.least(limit - limit / 64, EVICT_AT_ONCE, |at, id| table.get(at)?.producer(id));
+        // Evict slightly more than necessary, so that not every new producer causes a log record.
+        let oldest = self.lru.least(limit - limit / 64, MAX_EVICTIONS, |at, id| table.get(at)?.producer(id));
         let mut by_partition = BTreeMap::<_, Vec<_>>::new();
         for (last_append, at, producer) in oldest {
             let is_active = wall.since(last_append) < RETRY_TIME;

@@ -22,7 +22,7 @@ impl Shard {
         }
     }
 
-    /// A refusal may rest on records that are not durable yet, so only a complete success is early.
+    /// A rejection may depend on records that are not durable yet, so only a fully successful reply is sent early.
     fn route_early(&mut self, now: Millis, input: Input, out: &mut Effects) {
         // The broker reads the original of a presumed duplicate from the log.
         let is_final = |appended: &AppendResult| appended.presumed_duplicate.is_none();
@@ -73,7 +73,7 @@ fn make_early<R: Send + 'static>(ticket: Ticket<R>, out: &mut Effects, is_succes
     out.make_early_if(|reply| ticket.peek(reply).is_some_and(is_success));
 }
 
-/// None unless all that the input asks for lies inside one transaction.
+/// Returns `None` unless the entire input belongs to a single transaction.
 fn claimant(input: &Input) -> Option<Claimant<'_>> {
     match input {
         Input::Partitions(PartitionCommand::Produce(produce, _)) => {
@@ -93,7 +93,7 @@ fn claimant(input: &Input) -> Option<Claimant<'_>> {
     }
 }
 
-/// A verification is a question, and no step.
+/// A verification only reads state, so it does not count as a step of the transaction.
 fn claimant_of(claim: &TransactionClaim) -> Option<Claimant<'_>> {
     (claim.check == TransactionCheck::Add)
         .then_some((&claim.transactional_id, (claim.producer_id, claim.producer_epoch)))

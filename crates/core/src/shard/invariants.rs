@@ -1,8 +1,9 @@
 //! The invariants that builds with [`debug_check!`](ottla_types::debug_check) verify around each step.
 //!
-//! Before a step, all records of the previous one have been applied or refused, so the state must be consistent. After
-//! the step, the records that it emits must be legal in that state. `apply` checks neither: it must accept any record,
-//! also from a damaged log, and the law of replay extends these checks to replicas and to recovery.
+//! Before a step, all records of the previous one have been applied or rejected, so the state must be consistent. After
+//! the step, the records that it emits must be legal in that state. `apply` checks neither, because it must accept any
+//! record, even from a damaged log. Since replay reproduces the same state, these checks also cover replicas and
+//! recovery.
 
 use super::Shard;
 use crate::effect::Effects;
@@ -10,7 +11,7 @@ use crate::memory::PRODUCER_BYTES;
 use crate::partitions::Partition;
 use ottla_types::record::LogRecord;
 
-/// A check of the state walks all of it. Spacing the checks by its size keeps their cost per step constant.
+/// Each check walks the whole state. Spacing checks in proportion to its size keeps the cost per step constant.
 const STATE_BYTES_PER_STEP: usize = 32 << 10;
 
 impl Shard {
@@ -45,7 +46,7 @@ impl Shard {
         }
     }
 
-    /// A snapshot and an import both fill the state piece by piece, so the machines agree only at their end.
+    /// Snapshots and imports fill the state piece by piece, so the state machines are consistent only once they finish.
     fn is_whole(&self) -> bool {
         self.reach.is_complete() && !self.import.is_unfinished()
     }

@@ -5,14 +5,14 @@
 //!   the pieces    a                 b             c
 //! ```
 //!
-//! The state is a list of units in one order: the broker, topics, partitions, transactional ids, groups, offsets, and
-//! those of the schema registry. A piece holds the units that come after those of the piece before, as they are when it
-//! is taken, and says how far it reached.
+//! The state is a list of units in a fixed order: the broker, topics, partitions, transactional ids, groups, offsets,
+//! and the schema registry's units. Each piece continues where the previous one ended, captures the current state of
+//! its units, and records the last unit it reached.
 //!
-//! On restore each piece is applied at its place between the records of the log, and until all are
-//! there, records change only what was reached: a unit that is not there yet comes with its piece, with all that
-//! happened to it. So at every place the restored state is the live one of that time, cut off where the pieces ended. A
-//! record that changes a unit may look at units before it, never at later ones.
+//! On restore, each piece is applied at the log position where it was taken. Until the last piece, log records change
+//! only units that have been restored, because a later piece already includes their effect on the others. At every
+//! position, the restored state therefore equals the live state at that time, up to the last unit reached. A record
+//! that changes a unit may read earlier units, but never later ones.
 
 use super::Shard;
 use crate::effect::RecordPosition;
@@ -49,8 +49,8 @@ impl SnapshotPiece {
 }
 
 impl Shard {
-    /// The next piece of a snapshot: the units that follow `after`, or all there are from the first one, until the rows
-    /// hold `most` things or the state ends. The last row, a [`SnapshotReached`], tells how far that is.
+    /// The next piece of a snapshot. It starts after the unit `after`, or at the first unit, and ends when its rows
+    /// hold `most` items or no units remain. The last row, a [`SnapshotReached`], records where it ended.
     pub fn snapshot_piece(
         &self,
         after: Option<&SnapshotUnit>,
@@ -91,7 +91,7 @@ impl Shard {
         self.snapshot_piece(None, usize::MAX).0
     }
 
-    /// Takes a row of a snapshot. Rows of a later piece come after the records of the log before it.
+    /// Applies a snapshot row. Log records that precede a piece must be applied before that piece's rows.
     pub fn restore(&mut self, row: &LogRecord) {
         match row {
             LogRecord::SnapshotReached(reached) => self.reach.advance(reached),
@@ -189,7 +189,7 @@ impl Shard {
     }
 }
 
-/// How many items a row holds, itself not counted.
+/// The number of items in a row, not counting the row itself.
 fn weight(row: &LogRecord) -> usize {
     match row {
         LogRecord::Catalog(_)
@@ -205,7 +205,7 @@ fn weight(row: &LogRecord) -> usize {
         LogRecord::Registry(_) => 0,
         LogRecord::Acls(AclRecord::AclsChanged(row)) => row.added.len(),
         LogRecord::Users(UserRecord::ScramChanged(row)) => row.stored.len(),
-        // These come from images, which know their weight.
+        // Partition rows are counted by `PartitionImage::weight` instead.
         LogRecord::Partitions(_) => 0,
         LogRecord::Transactions(row) => match row {
             TransactionRecord::TransactionUpdated(row) => row.partitions.len(),

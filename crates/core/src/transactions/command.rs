@@ -19,23 +19,24 @@ pub enum TransactionCommand {
     EndTxn(EndTxn, Ticket<EndTxnReply>),
     /// See [`AbortTransaction`].
     AbortTransaction(AbortTransaction, Ticket<AbortTransactionReply>),
-    /// The leader is about to stop: its successor need not abort anything (T-304). There is no reply.
+    /// Withdraws permits before the leader stops, so that its successor need not abort anything (T-304). There is no
+    /// reply.
     WithdrawPermits,
-    /// Replicas have heard that a producer begins a transaction (T-306). There is no reply.
+    /// Replicas have been told that a producer is beginning a transaction (T-306). There is no reply.
     Announced {
-        /// What they have heard.
+        /// The announcement that they received.
         announcement: Announcement,
-        /// They include every replica that heard of the previous transaction.
+        /// Whether it reached every replica that received the previous transaction's announcement.
         is_complete: bool,
     },
-    /// A node recalls the last announcement that it has heard for an id (T-307). There is no reply.
+    /// A node reports the last announcement that it received for an id (T-307). There is no reply.
     Recalled(Announcement),
 }
 
 /// Says that a producer of transaction version 1 begins a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Announcement {
-    /// The producer's id.
+    /// The producer's transactional id.
     pub transactional_id: String,
     /// The tag of its last committed transaction, if that was announced.
     pub previous: Option<u64>,
@@ -60,7 +61,7 @@ pub type InitProducerIdReply = Result<(ProducerId, ProducerEpoch), Rejection<Ini
 /// Adds data partitions to a transaction, or verifies that they are in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddPartitionsToTxn {
-    /// In whose transaction, and whether to add or to verify.
+    /// The transaction, and whether to add or only verify the partitions.
     pub claim: TransactionClaim,
     /// The partitions; the caller has checked that they exist (T-82).
     pub partitions: Vec<TopicPartition>,
@@ -69,7 +70,7 @@ pub struct AddPartitionsToTxn {
 /// Adds a group's partition of the offsets topic to a transaction (T-151).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddOffsetsToTxn {
-    /// In whose transaction.
+    /// The transaction to add the partition to.
     pub claim: TransactionClaim,
     /// The group; it need not exist (T-150).
     pub group_id: String,
@@ -89,9 +90,9 @@ pub struct EndTxn {
     pub producer_id: ProducerId,
     /// Its epoch.
     pub producer_epoch: ProducerEpoch,
-    /// COMMIT, else ABORT.
+    /// True to commit, false to abort.
     pub commit: bool,
-    /// True for transaction version 2: the epoch goes up with the end (T-104).
+    /// True for transaction version 2, where ending a transaction bumps the epoch (T-104).
     pub bump: bool,
     /// The configuration selects the id for early acknowledgements, and its client can recover from their loss (T-300).
     pub wants_early_acks: bool,
@@ -100,7 +101,7 @@ pub struct EndTxn {
 /// Producer id and epoch of the client's next transaction (T-104, T-105).
 pub type EndTxnReply = Result<(ProducerId, ProducerEpoch), Rejection<EndError>>;
 
-/// Asks for the abort of exactly this transaction. One that took its place meanwhile is left alone.
+/// Aborts this specific transaction. A newer transaction with the same transactional id is not affected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AbortTransaction {
     /// The transactional id.
@@ -120,7 +121,7 @@ pub struct NotOpen;
 /// The reply to [`AbortTransaction`].
 pub type AbortTransactionReply = Result<(), NotOpen>;
 
-/// What a client says of the transaction it works in.
+/// The transaction that a client's request claims to be part of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionClaim {
     /// Its transactional id.
@@ -134,7 +135,7 @@ pub struct TransactionClaim {
 }
 
 impl TransactionClaim {
-    /// The rule by which it is judged.
+    /// The rule that the claim is validated under.
     pub(super) fn rule(&self) -> &'static str {
         match self.check {
             TransactionCheck::Verify => "T-64",
@@ -152,7 +153,7 @@ pub enum TransactionCheck {
     Add,
 }
 
-/// Why a request may not work in a transaction.
+/// Why a transactional request was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionError {
     /// The transactional id is empty.

@@ -33,7 +33,7 @@ impl Transactions {
                 return Err(Rejection::by("T-302", EndError::StepsLost, Facts::None));
             }
             self.permits.revoke_if_in_doubt(known, out);
-            // The log may have nothing of the transaction that the producer aborts.
+            // The log may contain no trace of the transaction that the producer is aborting.
             if !command.bump && !known.is_ongoing() {
                 return Ok((known.state.producer_id, known.state.epoch));
             }
@@ -71,7 +71,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// Aborts the transaction that has been overdue for longest, with the bump of version 2 (T-140).
+    /// Aborts the most overdue transaction, bumping the epoch as in transaction version 2 (T-140).
     pub(super) fn abort_overdue(&mut self, now: Millis, markers: MarkerContext<'_>, out: &mut Effects) {
         let Some((due, transactional_id)) = self.open.first() else { return };
         if *due >= now {

@@ -67,7 +67,7 @@ impl Transactions {
         if let Some(known) = known {
             self.permits.revoke_if_in_doubt(known, out);
         }
-        // The id may pass to a program that cannot repeat a transaction.
+        // The id's new owner may be an application that cannot redo a transaction.
         self.permits.disqualify(transactional_id, out);
         let owner = (state.producer_id, state.epoch);
         out.append(TransactionUpdated { state, partitions: Vec::new(), offset_partitions: Vec::new() });

@@ -45,9 +45,9 @@ pub(super) struct Permits {
     holders: BTreeMap<String, Holder>,
     /// The permit that each id has earned with its last commit under this leader. Volatile.
     earned: BTreeMap<String, Permit>,
-    /// The holders that an earlier leader has left, until a tick has dealt with them. Volatile.
+    /// Permit holders inherited from an earlier leader that no tick has processed yet. Volatile.
     inherited: BTreeSet<String>,
-    /// Volatile.
+    /// The position up to which the log is durable. Volatile.
     durable: u64,
     /// Volatile.
     next_sweep: Option<Millis>,
@@ -59,11 +59,12 @@ struct Holder {
     permit: Permit,
     /// This leader has granted it.
     is_own: bool,
-    /// The record that must be durable before a reply is early: the permit, or a later first step that has to wait.
+    /// The record that must be durable before replies can be sent early: the permit itself, or a later transaction's
+    /// first step if the permit does not cover it.
     needed: LogPosition,
-    /// Since the last sweep.
+    /// Whether the permit was used since the last sweep.
     is_used: bool,
-    /// What replicas have heard of the transaction that is open, or about to begin.
+    /// What was announced to replicas about the transaction that is open or about to begin.
     announced: Option<Announced>,
 }
 
@@ -95,7 +96,7 @@ impl Permits {
         self.holders.insert(transactional_id.clone(), holder);
     }
 
-    /// Takes a record that replaces the state of an id.
+    /// Applies a record that replaces the state of a transactional id.
     pub(super) fn apply_state(&mut self, at: LogPosition, old: &TransactionState, new: &TransactionState) {
         let Some(holder) = self.holders.get_mut(&new.transactional_id) else { return };
         let has_new_epoch = (old.producer_id, old.epoch) != (new.producer_id, new.epoch);
@@ -187,7 +188,7 @@ impl Permits {
         }
     }
 
-    /// Withdraws the permits of quiet producers, so that a crash does not concern them (T-304).
+    /// Withdraws the permits of idle producers, so that a crash does not affect them (T-304).
     pub(super) fn sweep(&mut self, now: Millis, out: &mut Effects) {
         if self.next_sweep.is_none_or(|due| now < due) {
             return;
@@ -224,7 +225,7 @@ impl Transactions {
             .map(|(id, _)| id.as_str())
     }
 
-    /// Without any, every step is [`Treatment::Ordinary`].
+    /// Whether any id holds or has earned a permit. If not, every step is [`Treatment::Ordinary`].
     pub(crate) fn uses_permits(&self) -> bool {
         !(self.permits.holders.is_empty() && self.permits.earned.is_empty())
     }
@@ -263,15 +264,15 @@ impl Transactions {
         if holder.is_own && covers_step && is_durable { Treatment::Early } else { Treatment::Ordinary }
     }
 
-    /// Before a clean stop (T-304).
+    /// Withdraws this leader's permits before a clean shutdown (T-304).
     pub(super) fn withdraw_permits(&mut self, out: &mut Effects) {
         self.permits.earned.clear();
         let own = self.permits.holders.iter().filter(|(_, holder)| holder.is_own);
         own.for_each(|(id, _)| out.append(change(id, Permit::None)));
     }
 
-    /// Deals with one holder that an earlier leader has left, and returns whether there was one. Its transaction is
-    /// aborted at once, so that consumers need not wait for the producer to find out.
+    /// Processes one permit holder inherited from an earlier leader, and returns whether there was one. Its transaction
+    /// is aborted immediately, so that consumers need not wait for the producer to find out.
     pub(super) fn abort_inherited(
         &mut self,
         now: Millis,

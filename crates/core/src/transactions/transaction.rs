@@ -10,8 +10,8 @@
 //!      └── expiry ────┴──────────────────────── init, expiry ────────┘
 //! ```
 //!
-//! Ending is one record, so Kafka's Prepare states never exist (T-290), and no client receives CONCURRENT_TRANSACTIONS
-//! but the one that calls InitProducerId over an open transaction (T-33).
+//! A single record ends a transaction, so Kafka's Prepare states never occur (T-290). A client receives
+//! CONCURRENT_TRANSACTIONS only if it calls InitProducerId while a transaction is open (T-33).
 
 use super::MarkerContext;
 use super::command::{EndError, EndTxn, InitError, TransactionCheck, TransactionClaim, TransactionError};
@@ -92,7 +92,7 @@ impl Transaction {
         self.state.status == TransactionStatus::Ongoing
     }
 
-    /// A transactional id that was not known (T-26).
+    /// The initial state of a new transactional id (T-26).
     pub(super) fn created(
         transactional_id: String,
         producer_id: ProducerId,
@@ -152,8 +152,8 @@ impl Transaction {
         producer_id == self.state.producer_id && epoch == self.state.epoch
     }
 
-    /// The given pair must be the current one, or that of an owner whose answer may have been lost (T-28, T-31).
-    /// Stricter than Kafka while a transaction is open: there it does not look at the epoch (T-33).
+    /// The producer id and epoch must be current, or belong to an owner whose response may have been lost (T-28, T-31).
+    /// This is stricter than Kafka, which ignores the epoch while a transaction is open (T-33).
     fn judge_given(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> Result<(), Rejection<InitError>> {
         if self.is_current(producer_id, epoch) || self.is_last(producer_id, epoch) {
             return Ok(());
@@ -168,7 +168,7 @@ impl Transaction {
         Err(Rejection::by(rule, InitError::Fenced, facts))
     }
 
-    /// The request comes from this producer id and epoch and no other.
+    /// Checks that the request has exactly the current producer id and epoch.
     fn check_owner<E>(
         &self,
         rule: &'static str,
@@ -191,8 +191,9 @@ impl Transaction {
         Facts::Epochs { producer_id: self.state.producer_id, given, current: self.state.epoch }
     }
 
-    /// True for the pair that was current before the last bump, if that bump was its owner's own or the broker's: the
-    /// epoch just below, or the exhausted pair of the producer id before (T-31, T-105).
+    /// Whether this producer id and epoch were current before the last bump, and either their owner or the broker
+    /// caused that bump. They are the previous epoch, or the previous producer id with its exhausted epoch (T-31,
+    /// T-105).
     fn is_last(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
         let state = &self.state;
         let below = producer_id == state.producer_id && epoch < state.epoch;
@@ -202,7 +203,7 @@ impl Transaction {
         (below || rotated) && epoch != ProducerEpoch::NONE && epoch == state.last_epoch
     }
 
-    /// Whether the claim's owner may work in the transaction with these partitions; the record to append first, if any
+    /// Checks that the claimant may use these partitions in the transaction. Returns the record to append first, if any
     /// (T-64, T-83).
     pub(super) fn admit(
         &self,
@@ -252,7 +253,8 @@ impl Transaction {
         LogRecord::from(TransactionUpdated { state, partitions, offset_partitions })
     }
 
-    /// Judges EndTxn (T-101, T-102). None if the transaction ended before in the same way: the request is a repetition.
+    /// Validates EndTxn (T-101, T-102). Returns `None` for a retry, where the transaction has already ended the same
+    /// way.
     pub(super) fn judge_end(
         &self,
         end: &EndTxn,
@@ -292,7 +294,7 @@ impl Transaction {
         end: &EndTxn,
         context: EndContext<impl FnOnce() -> ProducerId>,
     ) -> Result<Option<EndDecision>, Rejection<EndError>> {
-        // Stricter than Kafka, which compares with "current less one" even if another owner caused that bump.
+        // Stricter than Kafka, which accepts the current epoch minus one even if another owner caused the bump.
         if self.is_last(end.producer_id, end.producer_epoch) {
             return self.judge_end_again(end);
         }
@@ -336,7 +338,7 @@ impl Transaction {
         Rejection::by(rule, EndError::InvalidState, Facts::Status { status: self.state.status, commit })
     }
 
-    /// Ends the transaction with the bump of version 2: by request, by fencing or by timeout (T-34, T-104, T-105).
+    /// Ends the transaction and bumps the epoch as in version 2, on request, fencing or timeout (T-34, T-104, T-105).
     fn end_with_bump(&self, commit: bool, context: EndContext<impl FnOnce() -> ProducerId>) -> EndDecision {
         let mut state = self.completed(commit, context.now);
         let epoch = self.state.epoch.bumped();
@@ -351,7 +353,7 @@ impl Transaction {
         self.decision(state, commit, epoch, context.coordinator_epoch)
     }
 
-    /// Aborts the transaction on the broker's own account: by fencing, by timeout or for an administrator (T-06, T-33,
+    /// Aborts the transaction on the broker's initiative: on fencing, on timeout or for an administrator (T-06, T-33,
     /// T-140).
     pub(super) fn abort(&self, context: EndContext<impl FnOnce() -> ProducerId>) -> EndDecision {
         self.end_with_bump(false, context)
@@ -363,7 +365,7 @@ impl Transaction {
     }
 
     fn completed(&self, commit: bool, now: Millis) -> TransactionState {
-        // An abort of nothing starts and ends now (T-108).
+        // An abort with no open transaction counts as starting and ending at `now` (T-108).
         let started = if self.is_ongoing() { self.state.started } else { now };
         let status = match commit {
             true => TransactionStatus::CompleteCommit,

@@ -49,7 +49,7 @@ impl MemberIndex {
     }
 }
 
-/// A name that is twice in a list counts once.
+/// The protocol names, without duplicates.
 fn names(protocols: &[(String, Bytes)]) -> BTreeSet<&str> {
     protocols.iter().map(|(name, _)| name.as_str()).collect()
 }

@@ -4,7 +4,7 @@ use super::member::StreamThread;
 use ottla_types::record::Task;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How often each task is owned.
+/// The number of owners of each task.
 type Owners = BTreeMap<Task, u32>;
 
 /// The index of a group's members. Remove a member before its metadata or assignment change, and add it again

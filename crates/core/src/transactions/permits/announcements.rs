@@ -11,7 +11,7 @@ use ottla_types::record::{Permit, TransactionStatus};
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Announced {
     pub(super) tag: u64,
-    /// No replica is left that believes the previous transaction to be the last one.
+    /// True if no replica still believes that the previous transaction is the latest.
     pub(super) is_complete: bool,
 }
 
@@ -20,7 +20,8 @@ fn tag_of(permit: Permit) -> Option<u64> {
 }
 
 impl Permits {
-    /// Whether a commit could be a retry of the last one in the log, or that of a transaction which is wholly lost.
+    /// Whether a commit request is ambiguous: it could retry the last commit in the log, or belong to a transaction
+    /// that was lost entirely.
     pub(in crate::transactions) fn is_in_doubt(&self, transaction: &Transaction) -> bool {
         let holder = self.holders.get(&transaction.state.transactional_id);
         holder.is_some_and(|holder| !holder.is_own && tag_of(holder.permit).is_some())
