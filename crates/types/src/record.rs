@@ -75,33 +75,33 @@ pub use user::{ScramChanged, ScramCredential, ScramMechanism, UserRecord};
 /// One durable effect, by the state machine that it belongs to.
 #[derive(Clone, Debug, PartialEq)]
 pub enum LogRecord {
-    /// Of the catalog.
+    /// A change to the catalog.
     Catalog(CatalogRecord),
     /// When the following records were appended.
     TimeMarked(TimeMarked),
-    /// Of a partition.
+    /// A change to a partition.
     Partitions(PartitionRecord),
-    /// Of transactional ids and producer ids.
+    /// A change to transactional ids or producer ids.
     Transactions(TransactionRecord),
-    /// Of a group.
+    /// A change to a group.
     Groups(GroupRecord),
-    /// Of the offsets of a group.
+    /// A change to a group's offsets.
     Offsets(OffsetRecord),
     /// Who makes the destructive change that follows.
     ChangeNoted(ChangeNoted),
-    /// Of access control.
+    /// A change to ACLs.
     Acls(AclRecord),
-    /// Of users.
+    /// A change to users.
     Users(UserRecord),
-    /// Of client quotas.
+    /// A change to client quotas.
     Quotas(QuotaRecord),
-    /// Of delegation tokens.
+    /// A change to delegation tokens.
     DelegationTokens(DelegationTokenRecord),
-    /// Of the import of another cluster.
+    /// The progress of an import from another cluster.
     Import(ImportUpdated),
-    /// Of the nodes of a cluster.
+    /// A change to a cluster's nodes.
     Nodes(NodeRecord),
-    /// Of the schema registry.
+    /// A change to the schema registry.
     Registry(RegistryRecord),
     /// Snapshot row: the last unit that the snapshot contained when its next piece was taken.
     SnapshotReached(SnapshotReached),
@@ -119,7 +119,7 @@ impl From<ImportUpdated> for LogRecord {
     }
 }
 
-/// Each record becomes a [`LogRecord`] by way of its machine's enum.
+/// Implements the conversion of each record into a [`LogRecord`] through its state machine's enum.
 macro_rules! records {
     ($($variant:ident($record:ident) { $($kind:ident($fields:ident),)* })*) => {$(
         impl From<$record> for LogRecord {

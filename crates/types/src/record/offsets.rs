@@ -9,7 +9,7 @@ pub enum OffsetRecord {
     OffsetsCommitted(OffsetsCommitted),
     /// Offsets were staged in a transaction (T-168).
     OffsetsStaged(OffsetsStaged),
-    /// Offsets were deleted or expired, committed and staged (T-189, T-190).
+    /// Committed and staged offsets were deleted or expired (T-189, T-190).
     OffsetsDeleted(OffsetsDeleted),
     /// Committed offsets got a retention time of their own.
     OffsetsRetained(OffsetsRetained),
@@ -46,7 +46,7 @@ pub struct CommittedOffset {
 pub struct OffsetsStaged {
     /// The group.
     pub group_id: String,
-    /// The producer whose transaction decides.
+    /// The producer whose transaction staged the offsets.
     pub producer_id: ProducerId,
     /// Its epoch.
     pub producer_epoch: ProducerEpoch,
@@ -63,8 +63,8 @@ pub struct OffsetsDeleted {
     pub partitions: Vec<TopicPartition>,
 }
 
-/// The retention time that a client has asked for. It follows the offsets, in the log and in a snapshot, and holds for
-/// each until the next commit replaces it.
+/// A retention time requested by the client. This record comes after the offsets, both in the log and in a snapshot,
+/// and applies to each offset until the next commit replaces it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetsRetained {
     /// The group.
@@ -89,7 +89,7 @@ pub struct OffsetsRestored {
 pub struct StagedRestored {
     /// The group.
     pub group_id: String,
-    /// The producer whose transaction decides.
+    /// The producer whose transaction staged the offsets.
     pub producer_id: ProducerId,
     /// Partition, offset, position of its record.
     pub offsets: Vec<(TopicPartition, CommittedOffset, LogPosition)>,

@@ -8,7 +8,8 @@ use crate::{Millis, Offset, ProducerEpoch, ProducerId, TopicPartition};
 pub enum TransactionRecord {
     /// Producer ids below a bound count as assigned (T-22).
     ProducerIdsReserved(ProducerIdsReserved),
-    /// A transactional id was set to a state without touching partitions: InitProducerId, first partitions (T-251).
+    /// A transactional id's state was replaced without writing to any partition, either by InitProducerId or by adding
+    /// a transaction's first partitions (T-251).
     TransactionUpdated(TransactionUpdated),
     /// Partitions joined an ongoing transaction.
     TransactionExtended(TransactionExtended),
@@ -27,7 +28,7 @@ pub struct ProducerIdsReserved {
     pub next: ProducerId,
 }
 
-/// The durable states of a transactional id. Preparing is not among them: ending is one record.
+/// The durable states of a transactional id. There are no Prepare states, because a single record ends a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionStatus {
     /// Initialised, nothing added yet.
@@ -47,7 +48,7 @@ pub struct TransactionState {
     pub transactional_id: String,
     /// Current producer id.
     pub producer_id: ProducerId,
-    /// The one before the last rotation, or none (T-32).
+    /// The producer id before the last rotation, or none (T-32).
     pub previous_producer_id: ProducerId,
     /// Current epoch.
     pub epoch: ProducerEpoch,
@@ -83,11 +84,11 @@ pub struct TransactionExtended {
     pub partitions: Vec<TopicPartition>,
     /// Added partitions of the offsets topic.
     pub offset_partitions: Vec<i32>,
-    /// When.
+    /// When the partitions were added.
     pub at: Millis,
 }
 
-/// The whole end of a transaction: no reader can see half of it.
+/// Ends a transaction atomically, so that no reader can see a partial result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionEnded {
     /// The state after completion: CompleteCommit or CompleteAbort, with the next owner's producer id and epoch.
@@ -113,8 +114,8 @@ pub enum Permit {
     None,
     /// All steps but the one that begins a transaction. It is for transaction version 1.
     AfterFirstStep,
-    /// As `AfterFirstStep`, but also the first step once replicas have heard of it. The number is the tag under which
-    /// they heard of the id's last committed transaction.
+    /// Like `AfterFirstStep`, but also covers the first step once it has been announced to replicas. Holds the
+    /// announcement tag of the id's last committed transaction.
     Announced(u64),
     /// All steps. It is for transaction version 2.
     AllSteps,
