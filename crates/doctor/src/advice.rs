@@ -5,7 +5,7 @@ use crate::finding::{Client, Code};
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Library {
     Java,
-    /// With all its bindings.
+    /// Includes all of its language bindings.
     Librdkafka,
     FranzGo,
     Sarama,
@@ -32,7 +32,7 @@ impl Library {
         names.iter().find(|(name, _)| software.contains(name)).map_or(Library::Other, |(_, library)| *library)
     }
 
-    /// The library's spelling of a setting, from those of Java, franz-go, Sarama, Python and KafkaJS.
+    /// Picks this library's name for a setting, given its names in Java, franz-go, Sarama, Python and KafkaJS.
     fn setting(self, [java, franz_go, sarama, python, kafka_js]: [&'static str; 5]) -> &'static str {
         match self {
             Library::Java | Library::Librdkafka | Library::Other => java,

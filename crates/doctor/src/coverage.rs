@@ -13,7 +13,7 @@ pub struct Coverage {
     pub since_ms: Option<i64>,
     /// The time of the last one.
     pub until_ms: Option<i64>,
-    /// Including those without offsets.
+    /// The number of transactions checked, including those without offsets.
     pub transactions: u64,
     /// The groups whose offsets they carried.
     pub groups: Vec<CheckedGroup>,
@@ -64,7 +64,7 @@ pub(crate) struct Commits {
     since: i64,
     pub(crate) until: i64,
     pub(crate) count: u64,
-    /// The last one has reached the end of each of its partitions.
+    /// Whether the last commit reached the end of all of its partitions.
     pub(crate) is_caught_up: bool,
 }
 

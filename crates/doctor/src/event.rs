@@ -3,7 +3,7 @@
 use crate::finding::Client;
 use std::net::SocketAddr;
 
-/// The most bytes that are kept of a name. Groups and transactional ids with a longer one are not examined.
+/// The maximum length of a stored name, in bytes. Groups and transactional ids with longer names are not examined.
 pub(crate) const MAX_NAME_BYTES: usize = 255;
 
 /// Identifies a topic. A broker uses the topic's id.
@@ -56,7 +56,7 @@ impl ProducerKey {
     }
 }
 
-/// A request of a transactional producer that has its response.
+/// A transactional producer's request that has been answered.
 #[derive(Clone, Copy, Debug)]
 pub struct TransactionalRequest<'a> {
     /// The time of the response.
@@ -65,7 +65,7 @@ pub struct TransactionalRequest<'a> {
     pub sender: Sender<'a>,
     /// The transactional id.
     pub transactional_id: &'a str,
-    /// As in the request. For InitProducerId, as in the response.
+    /// The producer id and epoch from the request or, for InitProducerId, from the response.
     pub producer: ProducerKey,
 }
 
@@ -113,7 +113,7 @@ pub enum InputPosition {
     BeyondEnd {
         /// The end offset.
         end: i64,
-        /// A proxy knows only the end that the last Fetch through it has shown.
+        /// False for a proxy, which knows only the end offset from the last Fetch that passed through it.
         is_certain: bool,
     },
 }

@@ -1,7 +1,7 @@
 //! The rules about an input partition that passes from one producer to another.
 //!
-//! A consumer that takes a partition over asks for its committed offset. It can reach a higher offset only by reading,
-//! so two producers that both commit such an offset have both processed the records before it.
+//! A consumer that takes over a partition fetches its committed offset, and can advance from there only by reading. If
+//! two producers commit the same higher offset, both have therefore processed the records before it.
 
 use crate::event::InputPosition;
 use crate::producer::Owner;
@@ -9,7 +9,7 @@ use crate::story::Transaction;
 use crate::symptom::Evidence;
 use std::sync::Arc;
 
-/// A committed transaction, as the rules need it.
+/// The properties of a committed transaction that the rules need.
 #[derive(Clone, Copy)]
 pub(crate) struct Commit<'a> {
     pub(crate) now: i64,
@@ -49,7 +49,7 @@ impl Handover {
         self.start = committed;
     }
 
-    /// The offset was set outside a transaction, so a repetition may be intended.
+    /// Call this when the offset is set outside a transaction, after which reprocessing may be intentional.
     pub(crate) fn reset(&mut self) {
         self.last_advance = None;
     }
@@ -61,7 +61,7 @@ impl Handover {
         if has_restarted && earlier.is_at_last_record && offset == earlier.offset && !commit.advances {
             return Some(Evidence::RepeatedLastRecord { offset });
         }
-        // The producers of a pool serve one consumer, which asks for its position only once.
+        // Pooled producers share one consumer, which fetches its position only once, so that is not a handover.
         if has_member
             || self.requested_at < commit.owner.committed_at
             || earlier.transactional_id == *commit.transactional_id

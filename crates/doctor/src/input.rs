@@ -8,10 +8,10 @@ use crate::symptom::{CommitMoment, Evidence};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The commits in a row that must point at the last record, and the weight that their evidence must have together.
+/// How many consecutive commits must point at the last record, and the minimum total weight of their evidence.
 ///
-/// A correct consumer under load is often one record behind. So a commit weighs much only if a correct consumer
-/// would hardly make it.
+/// A correct consumer under load is often one record behind, so a commit gets a high weight only if a correct consumer
+/// would be unlikely to make it.
 const LAST_RECORD_COMMITS: u32 = 3;
 const LAST_RECORD_WEIGHT: u32 = 10;
 /// A new producer commits the offset that its consumer has started at.
@@ -23,21 +23,22 @@ const WEIGHT_OF_SINGLE_STEP: u32 = 1;
 
 /// The transactions in a row that must each have a new transactional id.
 const NEW_IDS: u32 = 10;
-/// The longest pause within such a series. Without a member id, batch jobs that follow each other look the same.
+/// The longest pause within such a series. It is shorter without a member id, because consecutive batch jobs then show
+/// the same pattern.
 const NEW_ID_PAUSE_MS: i64 = 600_000;
 const NEW_ID_PAUSE_WITHOUT_MEMBER_MS: i64 = 5_000;
 
 #[derive(Debug)]
 pub(crate) struct Input {
     pub(crate) group: Arc<str>,
-    /// The id, the member and the host that have last sent an offset.
+    /// The transactional id, member and host that last sent an offset.
     pub(crate) transactional_id: Arc<str>,
     member: Box<str>,
     host: IpAddr,
     /// None until a commit is observed.
     pub(crate) committed: Option<i64>,
     pub(crate) committed_at: i64,
-    /// The offset of the last transaction, however that has ended.
+    /// The offset sent by the last transaction, regardless of its outcome.
     sent: i64,
     is_aborted: bool,
     /// A consumer has fetched from before `sent` since it was sent.
@@ -46,7 +47,7 @@ pub(crate) struct Input {
     unread_end: Option<i64>,
     /// The consumer's host has fetched from this node since the last abort, so a rewind would have been seen.
     pub(crate) sees_fetches: bool,
-    /// The last commit of the consumer itself, if no transaction has followed it.
+    /// The consumer's last non-transactional commit, if no transaction has followed it.
     plain_commit: Option<Box<PlainCommit>>,
     last_record_commits: u32,
     last_record_weight: u32,
@@ -90,7 +91,8 @@ impl Input {
         *self.transactional_id == *transactional_id && *self.member == *member
     }
 
-    /// A transaction carries this offset. Returns the evidence and the consumer if that has committed it already.
+    /// Records an offset sent in a transaction. If the consumer has already committed it outside the transaction,
+    /// returns the evidence and that consumer.
     pub(crate) fn send(
         &mut self,
         request: &TransactionalRequest<'_>,
@@ -112,7 +114,7 @@ impl Input {
         self.is_aborted = false;
         self.is_refetched = false;
         let PlainCommit { from, client } = *self.plain_commit.take()?;
-        // The same offset again may only be the position of a partition that has no new records.
+        // A repeated offset may just be the position of a partition that has no new records.
         let to = self.committed.filter(|to| offset < *to || (offset == *to && from.is_some()))?;
         let evidence = Evidence::PlainCommit { from, to, moment: CommitMoment::BeforeTransaction };
         (Some(offset) > from).then_some((evidence, client))
@@ -140,9 +142,9 @@ impl Input {
         }
     }
 
-    /// Whether a commit passes the records of an aborted transaction that were not fetched again.
+    /// Detects a commit that skips past an aborted transaction's input without it having been fetched again.
     fn judge_rewind(&mut self, offset: i64) -> Option<Evidence> {
-        // The same offset again is a retry from memory.
+        // Committing the same offset again means that the application retried from memory.
         let aborted_end =
             self.unread_end.take().filter(|end| offset > *end && Some(*end) > self.committed)?;
         Some(Evidence::SkippedRecords { from: self.committed, aborted_end, committed: offset })
@@ -174,7 +176,8 @@ impl Input {
             .then_some(Evidence::LastRecordCommits { offset, times: self.last_record_commits })
     }
 
-    /// Whether each transaction has its own id. The producers of a pool start before their turn, and so do not count.
+    /// Detects a new transactional id per transaction. Pooled producers do not count, because they start before the
+    /// previous transaction commits.
     fn judge_id(&mut self, now: i64, owner: &Owner) -> Option<Evidence> {
         let Some(start) = owner.start.filter(|start| start.is_new_id && owner.transactions == 1) else {
             self.new_ids = 0;
@@ -227,7 +230,7 @@ impl Input {
         self.plain_commit = None;
     }
 
-    /// The consumer has committed by itself. `last_transaction` is the state of its producer.
+    /// Records a consumer's commit outside a transaction. `last_transaction` is the state of its producer.
     pub(crate) fn commit_plainly(
         &mut self,
         offset: i64,

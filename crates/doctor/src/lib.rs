@@ -5,7 +5,7 @@
 //! [`Findings`] turns them into text for users, and remembers it for an hour. A broker calls the observer from its
 //! APIs, and a proxy through [`Traffic`].
 //!
-//! It never decides about a request. docs/internals/findings.md explains the rules and their limits.
+//! The observer never affects how a request is handled. docs/internals/findings.md explains the rules and their limits.
 #![forbid(unsafe_code)]
 
 mod advice;

@@ -53,7 +53,7 @@ impl Default for Observer {
 }
 
 impl Observer {
-    /// Says whether consumers can also fetch from nodes that this observer does not see.
+    /// Pass `false` if consumers can also fetch from nodes that this observer does not see.
     pub fn set_sees_all_fetches(&mut self, sees_all: bool) {
         self.sees_all_fetches = sees_all;
     }
@@ -101,8 +101,8 @@ impl Observer {
         transactions.map(|transaction| transaction.story(names)).collect()
     }
 
-    /// A producer has asked for this transactional id, which aborts its open transaction. It is new unless it has named
-    /// its previous epoch.
+    /// Records that a producer claimed this transactional id, which aborts its open transaction. The producer counts as
+    /// new unless it supplied its previous epoch.
     pub fn claimed(&mut self, now: i64, transactional_id: &str, is_new_producer: bool) {
         let ending = if is_new_producer { Ending::Fenced } else { Ending::Abort };
         self.ended(now, transactional_id, ending, &|_, _| InputPosition::Behind);
@@ -208,7 +208,7 @@ impl Observer {
         }
     }
 
-    /// Says where an offset lies that was committed outside a transaction.
+    /// Reports a symptom if an offset committed outside a transaction is beyond the end of its partition.
     pub fn plain_position(
         &mut self,
         sender: Sender<'_>,
@@ -238,7 +238,7 @@ impl Observer {
         membership: Membership<'_>,
         offsets: impl Iterator<Item = (Partition, i64)>,
     ) {
-        // The first symptom of the highest severity stands for the request.
+        // Report one symptom per request: the first with the highest severity.
         let mut worst: Option<Symptom> = None;
         for (partition, offset) in offsets {
             self.uncommitted.committed(membership.group, partition);

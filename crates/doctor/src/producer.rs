@@ -11,7 +11,8 @@ use std::sync::Arc;
 
 const MAX_TRANSACTIONS: usize = 8;
 const MAX_OWNERS: usize = 4;
-/// A deployment fences one producer, and a zombie returns once. This many within [`FENCING_WINDOW_MS`] are neither.
+/// A deployment fences one producer, and a zombie returns only once. Neither explains this many fencings within
+/// [`FENCING_WINDOW_MS`].
 const FENCINGS_OF_SHARED_ID: usize = 3;
 const FENCING_WINDOW_MS: i64 = 300_000;
 
@@ -26,7 +27,7 @@ pub(crate) struct Producer {
     fencings: VecDeque<i64>,
     /// No transaction has committed since the id was created, or since the last timeout.
     is_stuck: bool,
-    /// The number of its last abort among all that the observer has seen; 0 for none.
+    /// The sequence number of its last abort among all observed aborts, or 0 if it has none.
     pub(crate) last_abort: u64,
 }
 
@@ -53,9 +54,9 @@ pub(crate) struct Owner {
     pub(crate) has_caught_up: bool,
     pub(crate) waits: StepWaits,
     is_fenced: bool,
-    /// Its refusal after the fencing is counted.
+    /// Whether a request that was rejected after the fencing has already been counted.
     has_returned: bool,
-    /// The last transaction that the broker has ended without it.
+    /// Its last transaction that the broker ended, by timeout or fencing.
     lost: Option<LostTransaction>,
 }
 
@@ -161,7 +162,7 @@ impl Producer {
             self.transactions.push_back(Transaction::begin(producer, request.now, forgotten));
             let owner = self.owner_mut();
             owner.transactions += 1;
-            // An attempt to take the id can fail.
+            // The owner is still active, so any attempt to take over the id has failed.
             owner.is_fenced = false;
         }
         self.transactions.back_mut()
@@ -219,8 +220,8 @@ impl Producer {
         (now - self.open()?.began >= timeout_ms).then_some(timeout_ms)
     }
 
-    /// Finds out why a request was refused as fenced. Returns the timeout if that is the cause.
-    /// `handed_over_at` is when a consumer last took over the id's only partition, which is meant to fence.
+    /// Determines why a request was rejected as fenced, and returns the timeout if that was the cause. `handed_over_at`
+    /// is when a consumer last took over the id's only partition, in which case fencing is intended.
     pub(crate) fn judge_refusal(
         &mut self,
         request: &TransactionalRequest<'_>,

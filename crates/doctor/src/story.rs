@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The most input partitions of one transaction that the rules examine.
+/// The maximum number of input partitions that the rules examine per transaction.
 const MAX_INPUTS: usize = 64;
-/// The most input partitions, and the most output partitions, that a story lists.
+/// The maximum number of input partitions, and of output partitions, listed in a story.
 const MAX_STORY_ROWS: usize = 8;
 
 /// A recent transaction of a transactional id.
@@ -119,7 +119,7 @@ struct OutputRow {
 }
 
 impl Transaction {
-    /// Reuses the memory of a transaction that is forgotten.
+    /// Starts a transaction, reusing the allocations of the evicted transaction `forgotten`.
     pub(crate) fn begin(producer: ProducerKey, now: i64, forgotten: Option<Transaction>) -> Transaction {
         let (mut inputs, mut outputs) = forgotten.map(|old| (old.inputs, old.outputs)).unwrap_or_default();
         inputs.clear();

@@ -44,7 +44,7 @@ pub(crate) enum DelayCause {
     Unclear,
 }
 
-/// When a consumer has committed an offset by itself.
+/// When a consumer's non-transactional commit happened, relative to its transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CommitMoment {
     /// After a commit or a rewind. An application may do that for records that have no output.
@@ -94,7 +94,7 @@ impl Symptom {
         }
     }
 
-    /// The text names nothing but `topic`, so a user who may see the fields may also read it.
+    /// The text mentions no resource other than `topic`, so it is safe for any user who may see the finding's fields.
     pub(crate) fn to_finding(&self, now: i64, topic: Option<&str>) -> Finding {
         let code = self.code();
         let partition = self.partition.map(|partition| partition.index);

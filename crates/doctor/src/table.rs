@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 #[derive(Debug)]
 pub(crate) struct Table<K, V> {
-    /// Each value with the number of its last use.
+    /// Each value, with the value of `uses` when it was last used.
     entries: BTreeMap<K, (u64, V)>,
     uses: u64,
     capacity: usize,

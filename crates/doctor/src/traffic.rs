@@ -74,7 +74,7 @@ impl<'a> Exchange<'a> {
 }
 
 impl Traffic {
-    /// No connections yet.
+    /// Creates the state for a proxy with no connections.
     pub fn new(silences: Silences) -> Traffic {
         let mut findings = Findings::default();
         findings.silence(silences);
@@ -194,7 +194,7 @@ impl Rules {
                 self.check(&exchange.of(transactional_id, *producer), [response.error_code]);
                 if response.error_code == 0 {
                     let ending = if *is_commit { Ending::Commit } else { Ending::Abort };
-                    // The consumer may not use the proxy.
+                    // The consumer might bypass the proxy.
                     self.observer.set_sees_all_fetches(self.fetches.has_any());
                     let position = |partition, offset| self.fetches.position(partition, offset);
                     self.observer.ended(exchange.now, transactional_id, ending, &position);
@@ -220,7 +220,7 @@ impl Rules {
                 if response.topics.iter().flat_map(|topic| &topic.partitions).all(|row| row.error_code == 0) {
                     let membership = Membership { group, member };
                     self.observer.offsets_committed(exchange.sender, membership, offsets.iter().copied());
-                    // An administrator has not fetched, and may know a later end.
+                    // Skip admin clients: they have not fetched, and may know of a later end offset.
                     for (partition, offset) in offsets.iter().filter(|_| !member.is_empty()) {
                         let position = self.fetches.position(*partition, *offset);
                         self.observer.plain_position(

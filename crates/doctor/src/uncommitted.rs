@@ -12,7 +12,8 @@ use std::sync::Arc;
 
 const MAX_PARTITIONS: usize = 1_000;
 const MAX_GROUPS_PER_PARTITION: usize = 4;
-/// Without a restart, the group must commit other partitions this often and for this long. Consumers prefetch.
+/// Unless the consumer restarts, a finding requires this many commits to other partitions over this much time, because
+/// consumers prefetch.
 const MIN_COMMITS: u64 = 100;
 const MIN_TIME_MS: i64 = 300_000;
 

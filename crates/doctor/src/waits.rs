@@ -3,7 +3,7 @@
 use crate::symptom::Evidence;
 
 const WINDOW_MS: i64 = 30_000;
-/// With fewer, one outage could account for the waiting.
+/// With fewer commits, a single outage could explain the waiting.
 const MIN_COMMITS: u32 = 10;
 /// A longer wait is a stall, which early acknowledgements would not hide.
 const MAX_WAIT_MS: i64 = 1000;
@@ -43,7 +43,7 @@ impl StepWaits {
 mod tests {
     use super::*;
 
-    /// Transactions of one period each, with steps that end at these times and have waited so long.
+    /// Runs one transaction per period. Each step is given as its end time and how long it waited.
     fn percent(period_ms: i64, steps: &[(i64, i64)]) -> Option<i64> {
         let mut waits = StepWaits::default();
         (0..1000).map(|number| number * period_ms).find_map(|start| {

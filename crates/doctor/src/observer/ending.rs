@@ -33,7 +33,7 @@ impl Observer {
             return transaction.shrink();
         }
 
-        // The partitions that had no room may have advanced.
+        // If the input list is full, a partition that was left out of it may have advanced.
         let advances =
             !transaction.has_room_for_input() || transaction.inputs.iter().any(|row| Some(row.to) > row.from);
         let mut is_caught_up = true;
@@ -45,7 +45,7 @@ impl Observer {
             };
             owner.has_caught_up |= position == InputPosition::CaughtUp;
             is_caught_up &= position == InputPosition::CaughtUp;
-            // A change of the cluster moves partitions, so the rewind may have gone to another node.
+            // A cluster membership change moves partitions, so another node may have served the rewind.
             let has_stayed = self.disturbances.cluster_change.is_none_or(|time| time < input.committed_at);
             let would_see_rewind = has_stayed && (self.sees_all_fetches || input.sees_fetches);
             let commit = Commit { now, transactional_id, transaction, owner, advances };

@@ -17,7 +17,7 @@ const MAX_MARKER_BYTES: usize = 1 << 10;
 pub(super) struct Fetches {
     last_batches: Table<Partition, LastBatch>,
     ends: Table<Partition, End>,
-    /// The first offset that a read_uncommitted connection has received of a producer's open transaction.
+    /// The first offset that a `read_uncommitted` connection has received from a producer's open transaction.
     undecided: Table<(u64, Partition, i64), i64>,
 }
 
@@ -57,7 +57,7 @@ impl Fetches {
             _ if offset > end.high_watermark => {
                 InputPosition::BeyondEnd { end: end.high_watermark, is_certain: false }
             }
-            // The last batch is only the last one that was prefetched.
+            // Consumers have not reached the end, so the last batch seen is not the partition's last.
             _ if end.fetched < end.high_watermark => InputPosition::Behind,
             Some(batch) if offset > batch.last => InputPosition::CaughtUp,
             Some(batch) if offset == batch.last => InputPosition::AtLastRecord {

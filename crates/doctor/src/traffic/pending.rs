@@ -12,7 +12,7 @@ use ottla_wire::messages::{
 };
 use ottla_wire::{ApiKey, Message, Reader, Text, Uuid, frame};
 
-/// The most partitions of one request that are kept.
+/// The maximum number of partitions tracked per request.
 const MAX_ROWS: usize = 256;
 
 /// A partition with an offset, or with the number of records in its batch.
@@ -207,7 +207,7 @@ fn offset_commit(request: &OffsetCommitRequest, topics: &mut Topics) -> Option<B
     })
 }
 
-/// A consumer asks for one group.
+/// Reads only the first group, because a consumer requests just one.
 fn offset_fetch(request: &OffsetFetchRequest, topics: &mut Topics) -> Option<Body> {
     let group = request.groups.first();
     let before_v8 =
