@@ -95,7 +95,7 @@ pub(crate) async fn apply(
     let change: Change = serde_json::from_str(form.text("change")?).map_err(|error| {
         HttpError::bad_request(format!("the form does not contain a valid change: {error}"))
     })?;
-    // A browser drops its request at a second click, which must not end a change halfway.
+    // A second click makes the browser drop its request. Use a separate task so that the change still completes.
     let applied = tokio::spawn(async move {
         let page = change.apply(&request, &form).await?;
         let (action, subject) = change.summary();

@@ -14,7 +14,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use tokio::sync::{Semaphore, watch};
 
-/// The most threads that decompress, decode and search records or compare schemas at the same time.
+/// The maximum number of threads that decompress, decode and search records or compare schemas at the same time.
 const SEARCH_THREADS: usize = 2;
 
 /// The state that every handler shares.
@@ -41,7 +41,7 @@ pub struct App {
     pub(crate) without_unit: fn(&str, &str) -> String,
     pub(crate) history: History,
     pub(crate) search_slots: Arc<Semaphore>,
-    /// Two redrives at once would not notice each other.
+    /// Serializes redrives, because concurrent ones would not detect each other's duplicates.
     pub(crate) republishing: tokio::sync::Mutex<()>,
 }
 
@@ -93,13 +93,13 @@ impl App {
         App { without_unit, ..self }
     }
 
-    /// With `true`, the metrics at the address of a secured console need a login, because they have another address.
+    /// Pass `true` if metrics have their own address. A secured console then requires a login for its `/metrics`.
     #[must_use]
     pub fn with_metrics_address(self, has_metrics_address: bool) -> App {
         App { has_metrics_address, ..self }
     }
 
-    /// Logs what the operator of a secured broker should know of a console that other machines can reach.
+    /// On a secured broker, logs the security implications of a console that other machines can reach.
     pub(crate) fn warn_of_exposure(&self) {
         if !self.broker.is_secured() || self.address.ip().is_loopback() {
             return;
@@ -112,9 +112,9 @@ impl App {
         }
     }
 
-    /// Adds the figures of this moment to the charts. [`crate::Web`] calls it every five seconds.
+    /// Adds a sample to the charts. [`crate::Web`] calls this every five seconds.
     pub async fn sample(&self) {
-        // The overview reports a host that is gone.
+        // Ignore the error, because the overview page already reports that the host is gone.
         let _ = self.history.sample(&self.broker).await;
     }
 
@@ -151,7 +151,7 @@ impl App {
         })
     }
 
-    /// Free bytes where the data is; none in a bucket, or if the system call fails.
+    /// Free space on the data volume, in bytes. `None` for a bucket, or if the system call fails.
     pub(crate) fn disk_free(&self) -> Option<u64> {
         self.broker.reader().free_space().ok().filter(|free| *free < u64::MAX)
     }

@@ -8,7 +8,7 @@ const WIDTH: f64 = 1000.0;
 const HEIGHT: f64 = 100.0;
 /// The shortest time that a chart spans.
 const MIN_SPAN_MS: i64 = 60_000;
-/// The most columns with a tooltip.
+/// The maximum number of tooltip columns.
 const MAX_TOOLTIPS: usize = 60;
 
 /// Title, unit, and the name and measure of each line.

@@ -26,8 +26,8 @@ pub(crate) async fn read(request: &PageRequest, transactional_id: Option<&str>) 
     Ok(diagnosis)
 }
 
-/// Whether the user may describe everything that a finding names. The readers of a topic are not among its properties,
-/// so only a user who may list connections sees them.
+/// Returns whether the user may describe every resource in a finding. Describing a topic does not reveal its readers,
+/// so they are removed from a topic-only finding unless the user may list connections.
 fn restrict(finding: &mut Finding, user: &User) -> bool {
     if finding.group.is_none() && finding.transactional_id.is_none() && !user.sees_cluster() {
         finding.clients.clear();
@@ -37,7 +37,7 @@ fn restrict(finding: &mut Finding, user: &User) -> bool {
         && finding.topic.iter().all(|topic| user.sees_topic(topic))
 }
 
-/// The findings that a page shows besides its own content, which does not depend on the leader.
+/// The findings shown alongside a page's main content. That content is still shown if the leader is unavailable.
 #[derive(Debug, Default, serde::Serialize)]
 pub(crate) struct PageFindings {
     pub(crate) findings: Vec<Finding>,

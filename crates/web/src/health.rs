@@ -17,7 +17,7 @@ use tokio::time::timeout;
 /// The longest time that the log may take to make its records durable before it counts as stuck.
 const LOG_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The longest time that a request may wait for memory. Clients that hold memory and stall are cut after a second.
+/// How long a request may wait for memory. Clients that stall while holding memory are disconnected after a second.
 const MEMORY_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// The longest time that a scrape waits for [`readiness`]. Metrics are needed most while the log is stuck.
@@ -52,7 +52,7 @@ pub(crate) async fn is_ready_for_scrape(app: &Arc<App>) -> bool {
     app.was_ready.load(Ordering::Relaxed)
 }
 
-/// Takes the path of a request, and waits until all records of the log are durable; an error says where that fails.
+/// Probes the request path, then waits until the whole log is durable. The error says which stage failed.
 pub(crate) async fn readiness(app: &App) -> Result<(), String> {
     if let Some(why) = app.failure.borrow().clone() {
         return Err(format!("the log failed, so no more writes are acknowledged: {why}"));

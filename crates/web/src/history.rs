@@ -28,7 +28,7 @@ pub(crate) enum Subject<'a> {
     Group(&'a str),
 }
 
-/// The figure of a series. All but lag and latency are rates per second.
+/// The quantity that a series measures. All except lag and latency are rates per second.
 #[derive(Clone, Copy, Hash, PartialEq, Eq)]
 pub(crate) enum Measure {
     RecordsIn,

@@ -1,8 +1,7 @@
 //! `/metrics`: the broker's figures in Prometheus' text format.
 //!
-//! Figures of Ottla itself are named `ottla_…`. Offsets and lag have the names of the usual Kafka exporter (`kafka_…`),
-//! so that existing dashboards show this broker too. The number of series is bounded by
-//! `ottla.metrics.series.max`.
+//! Ottla's own metrics are named `ottla_…`. Offsets and lag use the common Kafka exporter's names (`kafka_…`), so that
+//! existing dashboards work with this broker. The number of series is bounded by `ottla.metrics.series.max`.
 
 mod broker;
 mod clients;
@@ -36,16 +35,16 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-/// The longest wait for the shard's figures; after it the other figures are sent alone.
+/// How long to wait for the shard's metrics before responding without them.
 const SHARD_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The figures of this moment.
+/// Serves the current metrics.
 pub(crate) async fn metrics(State(app): State<Arc<App>>, headers: HeaderMap) -> Response {
     let (shard, is_ready) =
         tokio::join!(timeout(SHARD_TIMEOUT, figures(&app.broker)), is_ready_for_scrape(&app));
     let shard = shard.ok().and_then(Result::ok);
     let wants_gzip = accepts_gzip(&headers);
-    // Many partitions take long to write, and the threads of the runtime also serve Kafka clients.
+    // Encoding many partitions is slow, so keep it off the runtime threads, which also serve Kafka clients.
     let body = spawn_blocking(move || encode(Scrape { app, shard, is_ready }, wants_gzip)).await;
     let encoding = wants_gzip.then_some([(header::CONTENT_ENCODING, "gzip")]);
     match body.map_err(io::Error::other).flatten() {
@@ -54,7 +53,7 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>, headers: HeaderMap) -> 
     }
 }
 
-/// The figures of a node that has no state to serve from.
+/// Serves the metrics of a standby node, which has no state to serve from.
 pub(crate) async fn standby(State(health): State<NodeHealth>) -> Response {
     match encode(StandbyScrape(health), false) {
         Ok(body) => with_type(prometheus_text::CONTENT_TYPE, body),
@@ -109,7 +108,7 @@ fn encode(scrape: impl Collector, wants_gzip: bool) -> io::Result<Vec<u8>> {
     gzip.finish()
 }
 
-/// The figures of one scrape.
+/// The data for one scrape.
 #[derive(Debug)]
 struct Scrape {
     app: Arc<App>,
@@ -149,7 +148,7 @@ impl Collector for Scrape {
 /// The labels of a series: name and value.
 type Labels<'a> = Vec<(&'static str, Cow<'a, str>)>;
 
-/// Writes families of figures.
+/// Writes metric families.
 struct MetricsEncoder<'a>(DescriptorEncoder<'a>);
 
 impl MetricsEncoder<'_> {

@@ -12,11 +12,11 @@ use ottla_wire::batch::{BatchHeader, ControlRecord, Record};
 use serde::Serialize;
 use std::fmt::Display;
 
-/// The most bytes of records that are decompressed at once.
+/// The maximum size of the records decompressed at once, in bytes.
 pub(crate) const MAX_DECOMPRESSED: usize = 16 << 20;
 /// Bytes of a key or value that are shown by default.
 pub(crate) const DEFAULT_SHOWN: usize = 4000;
-/// The most headers of a record that are shown.
+/// The maximum number of headers shown per record.
 const MAX_HEADERS: usize = 50;
 /// Characters of a key or value in the one-line summary of a record.
 const PREVIEW_CHARS: usize = 160;
@@ -111,7 +111,7 @@ fn control(record: &Record<'_>) -> String {
 }
 
 impl RecordRow {
-    /// `shown` is the most bytes of the key, of the value, and of all headers together.
+    /// `shown` is the byte limit for the key, for the value, and for all headers combined.
     pub(crate) fn new(
         range: &RecordRange,
         header: &BatchHeader,
@@ -164,7 +164,7 @@ impl RecordRow {
         decoder: &mut RecordDecoder,
         shown: usize,
     ) -> RecordRow {
-        // The value of a marker begins like a prefix.
+        // Skip markers, whose first bytes look like a schema prefix.
         if self.control.is_none() {
             self.decoded_key = decoder.decode(record, RecordPart::Key, shown);
             self.decoded_value = decoder.decode(record, RecordPart::Value, shown);
@@ -195,7 +195,7 @@ impl RecordRow {
         json_text::indent(&value.content, value.cut)
     }
 
-    /// The row of a batch that cannot be read, with the values of its header if that can be.
+    /// The row for an unreadable batch, filled in from its header if that is readable.
     pub(crate) fn broken(range: &RecordRange, header: Option<&BatchHeader>, fault: String) -> RecordRow {
         RecordRow {
             partition: range.partition,

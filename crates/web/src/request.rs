@@ -11,14 +11,14 @@ use axum::http::request::Parts;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// The prefix of the JSON of every page.
+/// The path prefix under which every page is available as JSON.
 pub(crate) const JSON: &str = "/api/v1";
 
 /// A request of a page: its user, and its path parameters and query, decoded.
 pub(crate) struct PageRequest {
     pub(crate) app: Arc<App>,
     pub(crate) user: User,
-    /// The path without the prefix of JSON.
+    /// The path without the [`JSON`] prefix.
     pub(crate) path: String,
     pub(crate) query: String,
     params: Vec<(String, String)>,
@@ -51,7 +51,7 @@ impl PageRequest {
         self.pairs.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    /// The query with another value of one parameter, from its `?` on.
+    /// The query string, including the leading `?`, with one parameter replaced.
     pub(crate) fn query_with(&self, name: &str, value: &str) -> String {
         let others = self.pairs.iter().filter(|(key, _)| key != name);
         let mut query = form_urlencoded::Serializer::for_suffix("?".to_owned(), 1);
@@ -73,7 +73,7 @@ impl PageRequest {
             .transpose()
     }
 
-    /// Refuses a user without the right on the resource with this name. The decision is audited.
+    /// Rejects the request unless the user has `right` on the named resource. The decision is audited.
     ///
     /// # Errors
     /// 403, with the operation that the user lacks. It does not tell whether the resource exists.

@@ -27,7 +27,7 @@ use window::WindowScan;
 
 /// When all partitions together hold this many matches, each further window keeps only one.
 const MAX_BUFFERED_ROWS: usize = 1000;
-/// A step decodes no further record after this time. A few bytes may take long to decode.
+/// A step stops decoding after this long. The limit is on time because even a few bytes can be slow to decode.
 const STEP_TIME: Duration = Duration::from_millis(200);
 
 pub(crate) struct Search {
@@ -46,7 +46,7 @@ pub(crate) struct Search {
 struct Cursor {
     order: Order,
     unread: SearchRange,
-    /// The timestamp at which the search stands.
+    /// The timestamp that the search has reached.
     reached_ms: i64,
     /// The unread records from this offset on need no further download.
     downloaded_from: i64,
@@ -205,7 +205,7 @@ impl Cursor {
         !self.rows.is_empty() || !self.unread.offsets.is_empty()
     }
 
-    /// At equal times a match comes before a read.
+    /// If timestamps are equal, returning a buffered match takes priority over reading more.
     fn priority(&self) -> (i64, bool) {
         let time = self.rows.front().map_or(self.reached_ms, |row| row.timestamp_ms);
         (if self.order == Order::Newest { time } else { time.saturating_neg() }, !self.rows.is_empty())

@@ -23,7 +23,7 @@ const WHY: &str = "the node is replaying the log, waiting for the bucket, or joi
 /// Answers on a thread of its own until it is dropped.
 #[derive(Debug)]
 pub struct Standby {
-    /// None after the end.
+    /// `None` once the server has stopped.
     running: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
 }
 
@@ -58,7 +58,7 @@ impl Standby {
                         }
                     });
                 }
-                // The sender is only dropped.
+                // Nothing is ever sent: dropping the sender is the stop signal.
                 let _ = stopped.await;
                 draining.begin();
                 let _ = timeout(DRAIN_LIMIT, tasks.join_all()).await;

@@ -8,7 +8,7 @@ pub(super) fn optional<T: FromStr>(form: &Form, name: &str) -> Result<Option<T>,
     form.text(name).is_ok_and(|text| !text.trim().is_empty()).then(|| form.number(name)).transpose()
 }
 
-/// A field with one `name=value` a line.
+/// Parses a field with one `name=value` per line.
 pub(super) fn pairs(form: &Form, name: &str) -> Result<Vec<(String, String)>, HttpError> {
     let pair = |line: &str| match line.split_once('=') {
         Some((name, value)) => Ok((name.trim().to_owned(), value.trim().to_owned())),
@@ -21,7 +21,8 @@ pub(super) fn lines(pairs: &[(String, String)]) -> String {
     pairs.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("\n")
 }
 
-/// A value that a checkbox replaces. `initial` is what the form has offered, which the user need not clear.
+/// Returns `value`, or `None` if the checkbox overrides it. `initial` is the prefilled value, which the user does not
+/// have to clear.
 pub(super) fn unless_ticked(
     form: &Form,
     checkbox: &str,

@@ -27,10 +27,10 @@ use std::collections::BTreeMap;
 
 const SHOWN_RECORDS: usize = 20;
 const MAX_TOTAL_BYTES: usize = 32 << 20;
-/// A batch takes further records up to this size, which is far below the usual `max.message.bytes`.
+/// The target batch size, which is far below the usual `max.message.bytes`.
 const BATCH_BYTES: usize = 64 << 10;
 
-/// Records never change, so a confirmation carries only their places.
+/// Records are immutable, so a confirmation carries only their partitions and offsets.
 #[derive(Deserialize, Serialize)]
 pub(super) struct Selection {
     pub(super) topic: String,

@@ -158,7 +158,7 @@ async fn reset_offsets(request: &PageRequest, form: &Form) -> Result<Proposal, H
             "the group does not consume that partition: check the topic and the partition",
         ));
     }
-    // The broker would reset the other topics, and refuse only these.
+    // Check permissions up front. The broker would reject only the unauthorized topics and reset the rest.
     for same_topic in group.partitions.chunk_by(|a, b| a.topic == b.topic) {
         request.require(Right::Topic(&[Operation::Read]), &same_topic[0].topic)?;
     }

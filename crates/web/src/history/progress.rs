@@ -1,6 +1,6 @@
 //! Since when each group has had lag in a partition without moving its offset.
 //!
-//! The time of the last commit does not tell, because some consumers commit the same offset again and again.
+//! The last commit time is no indication of progress, because some consumers keep committing the same offset.
 
 use crate::shard::lag::GroupLag;
 use std::collections::HashMap;

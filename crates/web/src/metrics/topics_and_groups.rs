@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// The figures that each node has for itself.
+/// Writes the metrics that are specific to this node.
 pub(super) fn write_node(
     figures: &ShardFigures,
     metrics: &Metrics,
@@ -19,7 +19,7 @@ pub(super) fn write_node(
     write_memory(figures, encoder)
 }
 
-/// The figures that are the same on all nodes of a cluster.
+/// Writes the metrics that are the same on all nodes of a cluster.
 pub(super) fn write_cluster(
     figures: &ShardFigures,
     placement: &Placement,
@@ -166,7 +166,7 @@ fn write_sums(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::
     encoder.gauges("ottla_consumergroup_uncommitted_lag", help, sums(|one| one.uncommitted))
 }
 
-/// The exporter's series about replicas, with the values of Metadata. Common alert rules need them.
+/// Writes the Kafka exporter's replica series, which common alert rules need. The values match Metadata responses.
 fn write_replicas(
     figures: &ShardFigures,
     placement: &Placement,

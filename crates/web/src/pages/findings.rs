@@ -28,7 +28,7 @@ impl FindingsPage {
 }
 
 pub(crate) async fn findings(request: PageRequest) -> Result<FindingsPage, HttpError> {
-    // An empty list would say that all is well.
+    // Return an error, because an empty list would suggest that all is well.
     let unavailable = |error| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, diagnosis::unavailable(&error));
     let Diagnosis { findings, checked, .. } = diagnosis::read(&request, None).await.map_err(unavailable)?;
     let diagnosis = PageFindings { findings, findings_error: None };

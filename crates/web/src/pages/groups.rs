@@ -27,7 +27,7 @@ pub(crate) struct GroupsPage {
     groups: Vec<GroupRow>,
     /// Groups beyond the rows that are shown.
     left_out: usize,
-    /// The query of the page with those groups.
+    /// The query string for the next page.
     next: Option<String>,
 }
 
@@ -88,7 +88,7 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
         .to_owned();
     let group = groups::find(&request.app.broker, request.user.clone(), id.clone()).await?;
     let group = group.ok_or_else(|| HttpError::not_found(format!("there is no group {id:?}")))?;
-    // The history has only the sums of all topics.
+    // The history stores only totals across all topics, so the charts would include hidden ones.
     let charts: &[_] = if group.has_hidden_topics { &[] } else { &[chart::LAG, chart::PROGRESS] };
     let GroupDetail {
         state, protocol_type, protocol, epochs, waiting_for, members, mut offsets, queue, ..
@@ -97,7 +97,7 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
     let uncommitted = offsets.iter().filter(|one| one.offset.is_none()).map(|one| one.lag).sum();
     let held_back = offsets.iter().map(|one| one.held_back).sum();
     groups::add_lag_seconds(&request.app.broker, &mut offsets).await?;
-    // A group that has read everything may stand before a marker for any time, so the first record must be old too.
+    // A caught-up group can sit before a marker indefinitely, so the first unread record must also be old.
     for row in offsets.iter_mut().filter(|row| row.lag_seconds >= Some(STUCK_SECONDS)) {
         let time = row
             .offset

@@ -54,7 +54,7 @@ impl MessagesPage<'_> {
         CRITERIA.iter().chain(&["columns"]).all(|name| self.error(name).is_none())
     }
 
-    /// What a redrive has done. Anyone can write a link, so only numbers are taken from the query.
+    /// Describes the result of a redrive. Anyone can craft a link, so only numbers are taken from the query.
     fn outcome(&self) -> Option<String> {
         let count = |name| self.request.number::<usize>(name).ok().flatten().filter(|count| *count > 0);
         let sent = count("sent").filter(|_| self.request.query_param("before").is_none())?;
@@ -90,7 +90,7 @@ struct Results {
     order: Order,
     #[serde(skip)]
     is_last: bool,
-    /// Whether the rows have a box with which they are selected for republishing.
+    /// Whether rows have a checkbox to select them for republishing.
     #[serde(skip)]
     is_selectable: bool,
     #[serde(skip)]

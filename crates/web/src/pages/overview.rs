@@ -51,7 +51,7 @@ pub(crate) struct Overview {
 
 #[derive(Serialize)]
 struct ClusterFacts {
-    /// The data folder, or "memory".
+    /// The data directory, or "memory".
     data: String,
     log_end: u64,
     log_durable: u64,

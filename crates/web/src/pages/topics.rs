@@ -27,7 +27,7 @@ pub(crate) struct TopicsPage {
     topics: Vec<TopicEntry>,
     /// Topics after the rows that are shown.
     left_out: usize,
-    /// The query of the page with those topics.
+    /// The query string for the next page.
     next: Option<String>,
 }
 
@@ -104,7 +104,7 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
         group.topics.retain(|one| one.topic == name);
         !group.topics.is_empty()
     });
-    // The history has only the lag of all groups together.
+    // The history stores only the total lag of all groups, so show that chart only to users who may see them all.
     let sees_all_groups = consumers.iter().all(|group| request.user.sees_group(&group.id));
     let charts: &[_] = if sees_all_groups {
         &[chart::RECORDS, chart::BYTES, chart::LAG]

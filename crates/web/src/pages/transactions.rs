@@ -22,7 +22,7 @@ pub(crate) struct TransactionsPage {
     filter: String,
     #[serde(skip)]
     min_age_seconds: Option<u32>,
-    /// Open transactions first, the one that times out first in front.
+    /// Open transactions come first, in the order in which they time out.
     transactions: Vec<TransactionRow>,
     /// Transactional ids beyond the rows that are shown.
     left_out: usize,

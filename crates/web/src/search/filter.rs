@@ -15,7 +15,7 @@ use ottla_wire::batch::{BatchHeader, Record};
 use std::collections::BTreeSet;
 
 const MAX_COLUMNS: usize = 6;
-/// Without a choice of columns, this many fields of the conditions are shown.
+/// If no columns are chosen, up to this many fields from the conditions are shown.
 const DEFAULT_COLUMNS: usize = 3;
 const CELL_CHARS: usize = 160;
 
@@ -23,16 +23,16 @@ const CELL_CHARS: usize = 160;
 pub(crate) struct RecordFilter {
     key: String,
     value: String,
-    /// A part of `name=value`.
+    /// A substring to find in a header's `name=value`.
     header: String,
     /// The conditions on the value's JSON.
     fields: Option<Filter>,
-    /// Both times are included.
+    /// Both time bounds are inclusive.
     pub(crate) from_ms: Option<i64>,
     until_ms: Option<i64>,
     pub(crate) order: Order,
     pub(crate) columns: Vec<FieldPath>,
-    /// The paths of `fields` that no record has had; none before the first record.
+    /// The paths in `fields` that have not appeared in any record. `None` before the first record.
     unseen_paths: Mutex<Option<BTreeSet<String>>>,
 }
 
@@ -121,7 +121,7 @@ impl RecordFilter {
         fields.matches(&views)
     }
 
-    /// The paths of the conditions that none of the records so far has had.
+    /// The paths in the conditions that have not appeared in any record so far.
     pub(crate) fn unseen_paths(&self) -> Vec<String> {
         self.unseen_paths.lock().iter().flatten().cloned().collect()
     }

@@ -30,7 +30,7 @@ impl Order {
         }
     }
 
-    /// Removes an offset from the unread ones, with all that come earlier in this order.
+    /// Shrinks `unread` to exclude `offset` and everything that precedes it in this order.
     pub(super) fn pass(self, unread: &mut Range<i64>, offset: i64) {
         match self {
             Order::Newest => unread.end = unread.end.min(offset.max(0)),

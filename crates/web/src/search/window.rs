@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// The most records of a batch that one step decodes. The next step reads the batch again.
+/// The maximum number of records that one step decodes from a batch. The next step reads the batch again.
 const MAX_CANDIDATES: usize = 16_384;
 
 pub(super) struct WindowScan {
@@ -21,7 +21,7 @@ pub(super) struct WindowScan {
     pub(super) is_interrupted: bool,
     /// The offsets that were not looked at yet.
     pub(super) offsets: Range<i64>,
-    /// The timestamp at which the scan stands.
+    /// The timestamp that the scan has reached.
     pub(super) reached_ms: i64,
     pub(super) rows: VecDeque<RecordRow>,
     pub(super) max_rows: usize,

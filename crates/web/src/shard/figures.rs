@@ -12,8 +12,8 @@ use ottla_core::{Shard, StateBytes};
 use ottla_types::Millis;
 use std::sync::Arc;
 
-/// The topics, partitions, groups and offsets after which a piece ends.
-const PIECE: usize = 4000;
+/// How many topics, partitions, groups and offsets are read in one piece.
+const ITEMS_PER_PIECE: usize = 4000;
 
 /// The states of a group, by Kafka's names.
 pub(crate) const GROUP_STATES: [GroupState; 6] = [
@@ -39,7 +39,7 @@ pub(crate) struct ShardFigures {
     /// 0 if no transaction is open.
     pub(crate) oldest_transaction_age_ms: i64,
     pub(crate) now_ms: i64,
-    /// The lag of each group that is no share group, in each of its topics.
+    /// The lag of each group in each of its topics, excluding share groups.
     pub(crate) sums: Vec<(Arc<str>, TopicLag)>,
     oldest_left_out: Largest<OffsetFigures>,
     uncommitted_left_out: Largest<(Arc<str>, TopicLag)>,
@@ -51,8 +51,8 @@ pub(crate) struct ShardFigures {
     pub(crate) acls: usize,
     pub(crate) registry: RegistryCounts,
     pub(crate) delegation_tokens: usize,
-    /// The most partitions, groups, and offsets of groups that get series of their own. Of the others, the worst lags
-    /// have series too, and the rest is only counted.
+    /// The maximum number of partitions, of groups and of committed offsets that get their own series. Beyond this
+    /// limit, only the worst lags get a series, and the rest are just counted.
     max_series: usize,
     /// Topics, partitions, groups and offsets beyond that.
     pub(crate) left_out: usize,
@@ -93,9 +93,9 @@ pub(crate) struct OffsetFigures {
     pub(crate) oldest_unread: Option<OldestUnread>,
 }
 
-/// Reads the figures of this moment.
+/// Reads the current values.
 pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError> {
-    // Figures are needed most while the disk is slow, so they do not wait for it.
+    // Metrics are needed most when the disk is slow, so do not wait for it.
     let host = broker.host();
     let mut figures = host.peek(|shard, now, _| ShardFigures::totals(shard, now)).await?;
     let parts = [ShardFigures::add_topics, ShardFigures::add_groups];
@@ -110,7 +110,7 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError>
     }
     figures.add_worst_lags();
     if figures.left_out > 0 {
-        // Every scrape would repeat it, and the metric has the current number.
+        // Log only once instead of on every scrape. The metric reports the current count.
         static LOGGED: std::sync::Once = std::sync::Once::new();
         LOGGED.call_once(|| {
             tracing::warn!(
@@ -128,7 +128,7 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError>
             }
         }
     };
-    // With a slow disk the remaining estimates stay.
+    // If the disk is slow, the remaining values stay estimates.
     let _ = tokio::time::timeout(AGE_READ_TIME, refine).await;
     Ok(figures)
 }
@@ -160,11 +160,11 @@ impl ShardFigures {
         }
     }
 
-    /// Adds a piece of the topics from a name on. Returns the name at which the next piece begins.
+    /// Adds one piece of the topics, starting at the name `first`. Returns the name at which the next piece starts.
     fn add_topics(&mut self, shard: &Shard, first: &str) -> Option<String> {
         let mut seen = 0;
         for topic in shard.catalog().topics_by_name_from(first) {
-            if seen >= PIECE {
+            if seen >= ITEMS_PER_PIECE {
                 return Some(topic.name.clone());
             }
             seen += 1 + topic.partitions as usize;
@@ -197,7 +197,7 @@ impl ShardFigures {
     fn add_groups(&mut self, shard: &Shard, first: &str) -> Option<String> {
         let mut seen = 0;
         for listing in shard.groups().list_from(first) {
-            if seen >= PIECE {
+            if seen >= ITEMS_PER_PIECE {
                 return Some(listing.group_id.to_owned());
             }
             seen += 1 + listing.members + self.add_lags(shard, listing.group_id);

@@ -23,9 +23,9 @@ use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
-/// Bytes of an assignment that are shown at most if it is not one of a consumer.
+/// The maximum number of bytes shown for an assignment that is not in the consumer protocol's format.
 const MAX_SHOWN_BYTES: usize = 1000;
-/// The most missing topics that are shown by name.
+/// The maximum number of missing topics listed by name.
 const MAX_NAMED_TOPICS: usize = 5;
 
 /// A group in the list of groups.
@@ -87,9 +87,9 @@ pub(crate) struct MemberRow {
     pub(crate) instance_id: Option<String>,
     pub(crate) client_id: String,
     pub(crate) client_host: String,
-    /// The assigned partitions by topic, if the group is one of consumers.
+    /// The assigned partitions by topic, if the group uses the consumer protocol.
     pub(crate) assignment: Vec<TopicAssignment>,
-    /// The assignment as bytes, if it is not one of a consumer.
+    /// The raw assignment, if it is not in the consumer protocol's format.
     pub(crate) raw: Option<ByteText>,
     /// None in a classic group.
     pub(crate) progress: Option<MemberProgress>,
@@ -127,7 +127,7 @@ pub(crate) struct OffsetRow {
     pub(crate) staged_by: Vec<i64>,
 }
 
-/// The groups whose id contains `filter`, as far as the user may describe them and their topics.
+/// The groups whose id contains `filter`, limited to the groups and topics that the user may describe.
 pub(crate) async fn list(broker: &Context, user: User, filter: String) -> Result<Vec<GroupRow>, HostError> {
     let rows = broker.host().read(move |shard, _| {
         let groups = shard.groups().list().filter(|group| group.group_id.contains(&filter));
@@ -177,7 +177,7 @@ fn hide_topics(lags: &mut Vec<PartitionLag<'_>>, user: &User) -> bool {
 }
 
 impl GroupDetail {
-    /// A group that is no share group.
+    /// Describes any kind of group other than a share group.
     fn of(shard: &Shard, user: &User, id: &str, offsets: Vec<OffsetRow>) -> Option<GroupDetail> {
         if let Some(group) = shard.groups().streams(id) {
             return Some(GroupDetail { offsets, ..streams::detail(group, user, shard.catalog()) });
@@ -216,7 +216,7 @@ impl GroupDetail {
         self
     }
 
-    /// A group with lag and without members waits for one, unless it has another obstacle.
+    /// Reports an empty group with lag as waiting for a member, unless it is already waiting for something else.
     fn with_missing_members(mut self) -> GroupDetail {
         if self.members.is_empty() && self.offsets.iter().any(|row| row.lag > 0) {
             self.waiting_for.get_or_insert_with(|| "a member to join".to_owned());

@@ -15,7 +15,7 @@ use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// Groups that are read while the shard is locked once. Clients are served in between.
+/// How many groups are read each time the shard is locked. Clients are served in between.
 const GROUPS_PER_READ: usize = 32;
 
 /// The lag of a group in a partition.
@@ -54,7 +54,8 @@ pub(crate) struct GroupLag {
 }
 
 impl PartitionLag<'_> {
-    /// Offsets from the last stable offset on. A group that is beyond it does not wait for transactions.
+    /// The part of the lag at or after the last stable offset. Zero for a group that has read past that offset, because
+    /// it does not wait for transactions.
     pub(super) fn held_back(&self) -> i64 {
         let stable = self.log.last_stable().0;
         if self.offset > Some(stable) { 0 } else { self.lag.min(self.log.high_watermark().0 - stable) }
@@ -124,7 +125,7 @@ pub(super) fn by_topic(lags: &[PartitionLag<'_>]) -> Vec<TopicLag> {
         waiting: (lags.iter().filter(|one| one.lag > one.held_back()))
             .filter_map(|one| Some((one.at.partition, one.offset?)))
             .collect(),
-        // Clients can commit any number.
+        // Saturate, because clients can commit arbitrary offsets.
         offset_sum: lags.iter().filter_map(|one| one.offset).fold(0, i64::saturating_add),
     };
     lags.chunk_by(|a, b| a.at.topic == b.at.topic).map(sum).collect()

@@ -1,6 +1,6 @@
 //! The timestamp of the first batch that a group has not processed, for the lag in seconds.
 //!
-//! Transaction markers do not count: a consumer that has read everything usually stands before one.
+//! Transaction markers are skipped, because a caught-up consumer is usually positioned just before one.
 
 use super::records::{self, ReadError, RecordQuery};
 use ottla_broker::Context;
@@ -10,10 +10,10 @@ use ottla_types::{Millis, Offset};
 use ottla_wire::batch::split;
 use std::time::Duration;
 
-/// The most markers in a row that are skipped in the index. After that the batches are read.
+/// The maximum number of consecutive markers to skip in the index before falling back to reading batches.
 const MAX_MARKERS: usize = 16;
 const READ_BYTES: u64 = 4 << 10;
-/// The most estimates that one page replaces by reading batches, and how long it may take.
+/// The maximum number of estimates that one page refines by reading batches, and the time limit for doing so.
 pub(super) const MAX_AGE_READS: usize = 200;
 pub(super) const AGE_READ_TIME: Duration = Duration::from_secs(2);
 

@@ -16,7 +16,7 @@ use std::ops::Range;
 
 /// Bytes of batches that one step of a search reads.
 pub(crate) const WINDOW_BYTES: u64 = 256 << 10;
-/// How often a read starts again because its segment or run was freed.
+/// How many times a read is retried because its segment or run was freed.
 const MAX_REPLANS: usize = 8;
 
 /// The records to read.
@@ -24,16 +24,16 @@ const MAX_REPLANS: usize = 8;
 pub(crate) struct RecordQuery {
     pub(crate) topic: String,
     pub(crate) partition: i32,
-    /// The first offset; without one, the last `count` records are read. An offset out of range is moved into it.
+    /// The first offset, clamped to the partition's range. If `None`, the last `count` records are read.
     pub(crate) offset: Option<i64>,
     pub(crate) count: usize,
     /// Parts and batches that begin at or after this offset are not read.
     pub(crate) end: Option<i64>,
-    /// The most bytes of batches; the first batch may be larger.
+    /// The maximum total size of the batches. The first batch may exceed it.
     pub(crate) max_bytes: u64,
 }
 
-/// Batches of a partition, read.
+/// The batches read from a partition.
 pub(crate) struct RecordRange {
     pub(crate) partition: i32,
     pub(crate) start: i64,
@@ -89,7 +89,7 @@ impl From<HostError> for ReadError {
     }
 }
 
-/// Reads records of a partition. The result has no batch only at the end of the partition.
+/// Reads records from a partition. The result is empty only at the end of the partition.
 pub(crate) async fn read(broker: &Context, mut query: RecordQuery) -> Result<RecordRange, ReadError> {
     let mut replans = 0;
     loop {

@@ -82,8 +82,8 @@ pub(crate) struct StagedOffset {
     pub(crate) metadata: String,
 }
 
-/// The transactional ids that contain `filter`, open transactions first and the one that times out first in front; and
-/// all partitions that transactions hold back.
+/// Returns the transactional ids that contain `filter`, and all partitions that transactions hold back. Open
+/// transactions come first, in the order in which they time out.
 pub(crate) async fn list(
     broker: &Context,
     filter: String,

@@ -12,7 +12,7 @@ use ottla_admin::configs::{self, ConfigResourceType, ROOT_LOGGER};
 use ottla_broker::LocalUser;
 use serde::{Deserialize, Serialize};
 
-/// The root logger cannot have the first one.
+/// The first option is not available for the root logger.
 const LEVEL_OPTIONS: &[(&str, &str)] = &[
     ("", "inherited"),
     ("ERROR", "ERROR"),
@@ -22,7 +22,7 @@ const LEVEL_OPTIONS: &[(&str, &str)] = &[
     ("TRACE", "TRACE"),
 ];
 
-/// A value or level of none is inherited.
+/// A `value` or `level` of `None` means that it is inherited.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(in crate::actions) enum ConfigChange {

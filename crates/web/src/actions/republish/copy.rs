@@ -56,7 +56,7 @@ impl RecordCopy {
     }
 }
 
-/// Those of the wanted records that a read_committed consumer would receive.
+/// Reads the `wanted` records that a `read_committed` consumer would receive.
 pub(super) async fn read(
     app: &App,
     topic: &str,

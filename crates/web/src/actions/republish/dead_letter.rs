@@ -37,7 +37,7 @@ pub(super) async fn recover(
 
 async fn original(request: &PageRequest, origin: &Origin) -> Result<Option<RecordCopy>, HttpError> {
     let Some(place) = origin.partition.zip(origin.offset) else { return Ok(None) };
-    // Any producer can write such headers.
+    // Any producer can forge the origin headers, so check that the user may read that topic.
     request.require(Right::Topic(&[Operation::Read]), &origin.topic)?;
     Ok(copy::read(&request.app, &origin.topic, &[place].into(), MAX_DECOMPRESSED).await?.remove(&place))
 }

@@ -7,7 +7,7 @@ use crate::search::{RecordFilter, Search, Step, requested_ranges};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// A confirmation carries the place of each.
+/// Limits a selection, because the confirmation form carries every record's partition and offset.
 pub(super) const MAX_RECORDS: usize = 10_000;
 const MAX_SEARCH_TIME: Duration = Duration::from_secs(60);
 

@@ -11,7 +11,7 @@ use ottla_admin::redriven::group_of;
 use ottla_broker::Resource;
 use ottla_types::acl::Operation;
 
-/// Removes the repeats, and says so if there were any.
+/// Removes the records that were already sent back from `places`. Returns a message if there were any.
 pub(super) async fn remove(
     request: &PageRequest,
     topic: &str,
