@@ -100,7 +100,7 @@ fn refuse_urls(command: clap::Command) -> clap::Command {
         .mut_subcommands(refuse_urls)
 }
 
-/// Ends the process after wrong usage, or a request for help.
+/// Parses the command line. Exits the process on a usage error or a request for help.
 fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Arguments {
     let mut matches = refuse_urls(Arguments::command()).get_matches_from(words);
     Arguments::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.exit())
@@ -194,7 +194,7 @@ mod tests {
     }
 
     /// The commands that need no cluster, or name it by an argument.
-    const ALONE: &[&str] = &[
+    const STANDALONE_COMMANDS: &[&str] = &[
         "ottla health",
         "ottla config",
         "ottla import kafka",
@@ -273,7 +273,7 @@ mod tests {
     #[test]
     fn every_command_that_talks_to_a_cluster_takes_the_shared_flags() {
         for (path, command) in commands() {
-            let alone = ALONE.contains(&path.as_str());
+            let alone = STANDALONE_COMMANDS.contains(&path.as_str());
             if command.has_subcommands() || path.contains("help") || alone {
                 continue;
             }

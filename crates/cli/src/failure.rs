@@ -62,7 +62,7 @@ impl Failure {
         Failure { status: UNREADABLE, ..Failure::new(what) }
     }
 
-    /// The same failure, for a command whose status 1 reports what it has found.
+    /// Changes the exit status to 2, for commands that use status 1 to report findings.
     pub(crate) fn into_unreadable(self) -> Failure {
         Failure { status: UNREADABLE, ..self }
     }
@@ -99,12 +99,12 @@ impl Failure {
         }
     }
 
-    /// Marks a failure that waiting may mend.
+    /// Marks the failure as an outage, which may resolve on its own.
     pub(crate) fn into_outage(self) -> Failure {
         Failure { is_outage: true, ..self }
     }
 
-    /// Says in front where it happened.
+    /// Prefixes the message with where the failure happened.
     pub(crate) fn within(self, place: &str) -> Failure {
         Failure { what: format!("{place}: {}", self.what), ..self }
     }
@@ -135,7 +135,7 @@ impl Failure {
     }
 }
 
-/// The text of an error that has a line for each problem. A failure is one line, and shows a line break as `\n`.
+/// Joins an error with one problem per line into a single line, because a failure would show line breaks as `\n`.
 pub(crate) fn in_one_line(problems: impl fmt::Display) -> String {
     Vec::from_iter(problems.to_string().lines().map(|line| line.trim().trim_end_matches('.'))).join("; ")
 }
@@ -219,10 +219,10 @@ impl From<ClientError> for Failure {
     }
 }
 
-/// The user of this process, for the refusals that a broker gives without any text.
+/// The principal that this process logs in as, used to explain authorization errors that come without a message.
 static PRINCIPAL: OnceLock<String> = OnceLock::new();
 
-/// Lets refusals name the user that the command logs in as.
+/// Sets the principal to name in authorization errors.
 pub(crate) fn name_principal(principal: String) {
     PRINCIPAL.get_or_init(|| principal);
 }
@@ -255,7 +255,7 @@ fn needed_operation(code: ErrorCode, api: &str) -> Option<&'static str> {
     })
 }
 
-/// States a refusal once: in the broker's words if it sent any, else by the meaning of the code.
+/// Describes an error without repetition, using the broker's message if it sent one, or else the code's meaning.
 fn sentence(error: &ClientError) -> String {
     let ClientError::Kafka { code, api, about, message } = error else { return error.to_string() };
     if let Some(operation) = needed_operation(*code, api) {

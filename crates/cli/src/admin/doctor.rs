@@ -82,7 +82,7 @@ pub(super) async fn find_console(cluster: &ClusterAccess, http: Option<&str>) ->
         .ok_or_else(|| Failure::usage("the address of the console is unknown").remedy(give_address))?;
     let console = Console::new(&address, &cluster.properties, cluster.request_timeout())?;
     if http.is_none() {
-        // The default port may belong to another broker, whose empty list would pass for good news.
+        // The default port may belong to another broker, whose empty list would wrongly suggest that all is well.
         let request = MetadataRequest { topics: Some(Vec::new()), ..Default::default() };
         let cluster_id = cluster.client().await?.call(Node::Any, request).await?.cluster_id;
         if console.get("/", &[]).await?["cluster_id"].as_str() != cluster_id.as_deref() {

@@ -144,7 +144,7 @@ async fn inspect(
     Ok((description, lags))
 }
 
-/// False too if the principal may not read the configuration of the share group.
+/// Whether a share group uses `read_committed`. Also false if the principal may not read its configuration.
 async fn reads_committed(client: &Client, group: &str) -> bool {
     let settings = Resource::Group(group).describe(client).await.unwrap_or_default();
     let level = settings.iter().find(|setting| setting.name == "share.isolation.level");

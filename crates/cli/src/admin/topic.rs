@@ -198,8 +198,8 @@ impl Create {
     }
 }
 
-/// Changes topics up to the first failure, and reports those before it. `change` returns whether it changed the topic,
-/// which is the JSON field `key`, and the same in words.
+/// Applies `change` to each topic, stopping at the first failure, and reports the completed ones. `change` returns
+/// whether it changed the topic, for the JSON field `key`, and a description for text output.
 async fn change_each(
     names: &[String],
     key: &str,
@@ -309,7 +309,7 @@ impl Alter {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let Changes { partitions, config, delete_config } = &self.changes;
         let alter_one = async |name: &str| {
-            // New partitions cannot be removed again, so a wrong key must fail first.
+            // Alter the configuration first, so that a bad key fails before partitions are irreversibly added.
             if !config.is_empty() || !delete_config.is_empty() {
                 Resource::Topic(name).check_deletions(client, delete_config).await?;
                 Resource::Topic(name).alter(client, config, delete_config).await?;

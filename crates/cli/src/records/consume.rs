@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 
 /// How long one fetch waits for records.
 const WAIT: Duration = Duration::from_millis(500);
-/// The same, if the command ends at the end of the topics.
+/// The fetch wait when the command exits at the end of the topics.
 const SHORT_WAIT: Duration = Duration::from_millis(20);
 /// How long an interrupted or failed member tries to leave its group.
 const LEAVE_WAIT: Duration = Duration::from_secs(2);
@@ -116,7 +116,7 @@ enum IsolationLevel {
 
 /// A consumer without or with a group.
 enum Reader {
-    /// With the partitions that it reads up to their end.
+    /// A consumer without a group, and the partitions that it reads to the end.
     Alone(RangeReader, Partitions),
     Member(GroupConsumer),
 }
@@ -174,7 +174,7 @@ impl Consume {
     fn selector(&self, cluster: &ClusterAccess) -> Result<Selector<'_>, Failure> {
         let locator = self.registry.locator(cluster)?;
         let mut parts = vec![RecordPart::Key, RecordPart::Value];
-        // A filter that misses records must not look like one that found none.
+        // Require decoding for filters, so that undecodable records are not mistaken for non-matches.
         let need = match self.decode || locator.has_url() {
             true if parts.iter().any(|part| self.filter.reads(*part)) => Need::Required,
             true => Need::Preferred,
@@ -306,7 +306,7 @@ impl Consume {
                     .for_each(|at| partitions.entry(at.topic).or_default().push(at.partition));
             }
         }
-        // The records are printed, so the failure of this advice does not fail the command.
+        // The records have already been printed, so failing to produce this hint does not fail the command.
         match held_back::describe(client, &partitions).await {
             Ok(Some(sentence)) => say(sentence),
             _ if !ends && io::stderr().is_terminal() => {

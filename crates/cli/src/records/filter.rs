@@ -69,7 +69,7 @@ impl RecordFilter {
         self.fields.iter().all(|filter| filter.matches(&views))
     }
 
-    /// Warns once of each path that none of the records so far has had.
+    /// Warns once about each path that has not appeared in any record so far.
     pub(super) fn warn_of_unseen_paths(&self) {
         for path in self.unseen_paths.borrow_mut().iter_mut().flat_map(std::mem::take) {
             say(format!(
@@ -79,7 +79,7 @@ impl RecordFilter {
     }
 }
 
-/// Scripts pass any text after `PATH=`, so what is not a valid filter is still a comparison.
+/// Scripts can pass arbitrary text after `PATH=`, so text that does not parse as a filter is compared literally.
 fn filter_or_literal(text: &str) -> Result<Filter, String> {
     text.parse().or_else(|why: String| {
         let Some((filter, (path, value))) = Filter::literal(text).zip(text.split_once('=')) else {

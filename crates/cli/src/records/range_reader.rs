@@ -21,7 +21,7 @@ impl RangeReader {
         self.end = offsets.end;
     }
 
-    /// The next records, of which there is at least one; none at the end of the range.
+    /// The next records, never an empty list. Returns `None` at the end of the range.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<ConsumedRecord>>, Failure> {
         while !self.consumer.at_end() && self.consumer.positions().iter().any(|at| at.offset < self.end) {
             let mut records = self.consumer.poll(Duration::from_millis(100)).await?;
@@ -44,7 +44,7 @@ impl RangeReader {
     }
 }
 
-/// The same key, value and headers, with the time at which it is sent.
+/// Copies the key, value and headers. The copy gets a new timestamp when it is sent.
 pub(crate) fn copy_of(record: ConsumedRecord) -> Record {
     Record { key: record.key, value: record.value, headers: record.headers, timestamp: None }
 }

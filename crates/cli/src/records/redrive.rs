@@ -66,7 +66,7 @@ struct RunningRedrive<'a> {
     uncertain: usize,
 }
 
-/// A topic, and the partition unless the key decides.
+/// A topic and partition. If the partition is `None`, it is chosen by key.
 type Target = (String, Option<i32>);
 
 impl Redrive {
@@ -106,7 +106,7 @@ impl RunningRedrive<'_> {
         let Redrive { topic, partitions, from, .. } = self.options;
         let partitions = partitions.resolve(&lookup::topic(&self.client, topic).await?)?;
         let committed = self.client.committed_so_far(&group_of(topic)).await?;
-        // The ends are fixed first, because a record that fails again comes back as a new dead letter.
+        // Capture the end offsets first, because a record that fails again comes back as a new dead letter.
         for at in from.resolve(&self.client, topic, &partitions, Isolation::ReadCommitted).await? {
             let stored = committed
                 .iter()
@@ -134,7 +134,7 @@ impl RunningRedrive<'_> {
                     if self.is_wanted(letter, earlier).await? {
                         let (target, record) = self.recover(letter.clone()).await?;
                         deliveries.entry(target).or_default().push(record);
-                        // Markers and aborted records would otherwise split the ranges.
+                        // Include the preceding gap, so that markers and aborted records do not split the ranges.
                         redriven.add(after_previous..letter.offset + 1);
                     }
                     after_previous = letter.offset + 1;
@@ -143,7 +143,7 @@ impl RunningRedrive<'_> {
                     continue;
                 }
                 if self.sent.is_empty() {
-                    // A missing permission must show before anything is sent.
+                    // Commit once up front, so that a missing permission is detected before anything is sent.
                     self.remember(partition, earlier).await?;
                 }
                 self.deliver(deliveries).await?;

@@ -8,7 +8,7 @@ use ottla_client::ConsumedRecord;
 pub(super) struct Selector<'a> {
     pub(super) filter: &'a RecordFilter,
     pub(super) decoder: Decoder,
-    /// The parts that are decoded. Without any, the registry gets no request.
+    /// The parts to decode. If empty, the registry is never contacted.
     pub(super) parts: Vec<RecordPart>,
 }
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The lag in seconds needs a Fetch for each partition. After this time, the remaining ones are left without it.
+/// The time limit for measuring lag in seconds, which takes one Fetch per partition. Any remaining ones get no value.
 const AGE_READ_TIME: Duration = Duration::from_secs(3);
 /// A table shows the lag in seconds if it has reached this.
 const NOTABLE_LAG_SECONDS: i64 = 30;
@@ -81,7 +81,7 @@ async fn bounds_of(client: &Client, topic: &str) -> Result<BTreeMap<i32, Partiti
     let online: Vec<i32> =
         found.partitions.keys().copied().filter(|number| found.leader(*number).is_ok()).collect();
     let ends = Position::END.resolve(client, topic, &online, Isolation::ReadUncommitted).await?;
-    // After the ends, so that records which arrive between the two requests do not count as held back.
+    // Request these after the end offsets, so that records that arrive in between do not count as held back.
     let stable = client.start_offsets(topic, &online, Start::Latest, Isolation::ReadCommitted).await?;
     let bounds = ends.into_iter().map(|at| {
         let stable = stable.get(&at.partition).copied().unwrap_or(at.end);
@@ -136,7 +136,7 @@ pub(super) async fn add_held_back(
     Ok(())
 }
 
-/// Reads the largest lags first, as far as the principal may read their records.
+/// Fills in the lag in seconds, largest lag first, for the partitions that the principal may read.
 pub(super) async fn add_seconds(client: &Client, lags: &mut [PartitionLag]) {
     let mut rows: Vec<_> = lags.iter_mut().collect();
     rows.sort_by_key(|row| std::cmp::Reverse(row.lag));

@@ -101,7 +101,7 @@ impl Reset {
         Ok(out.objects(json, &["topic", "partition", "previous", "offset"], &rows.collect::<Vec<_>>())?)
     }
 
-    /// Commits the new offsets with their metadata, and then deletes those that are to be absent.
+    /// Commits the new offsets with their metadata, then deletes the offsets of partitions that should have none.
     async fn apply(
         &self,
         client: &Client,
@@ -176,7 +176,7 @@ impl Reset {
         Ok((offsets, is_share(&group)))
     }
 
-    /// The new offsets, each within its partition.
+    /// The new offsets, each clamped to its partition's range.
     async fn plan(
         &self,
         client: &Client,
@@ -236,7 +236,8 @@ fn rows(offsets: &SavedOffsets) -> impl Iterator<Item = (&str, i32, &SavedOffset
         .flat_map(|(topic, all)| all.iter().map(move |(partition, one)| (topic.as_str(), *partition, one)))
 }
 
-/// Metadata describes its offset. Unless the file has its own, it stays if the offset does, and is otherwise cleared.
+/// Metadata describes a specific offset, so it is kept if the offset is unchanged and cleared otherwise. Metadata from
+/// the file takes precedence.
 fn keep_metadata(committed: Vec<CommittedOffset>, changes: &mut SavedOffsets) {
     let mut cleared = BTreeMap::<String, Vec<i32>>::new();
     for CommittedOffset { offset: at, metadata } in
@@ -273,7 +274,8 @@ fn warn_of_unsaved(current: &OffsetMap, saved: &SavedOffsets) {
     }
 }
 
-/// The start offset of a share group can be deleted only with those of its whole topic.
+/// A share group's start offsets can be deleted only for a whole topic, so a partition with no new offset keeps its
+/// own.
 fn start_offsets(current: &OffsetMap, changes: &SavedOffsets) -> Vec<GroupOffset> {
     let offsets = rows(changes).filter_map(|(topic, partition, new)| {
         if new.offset.is_none() && offset_in(current, topic, partition).is_some() {

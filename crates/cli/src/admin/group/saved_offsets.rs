@@ -7,7 +7,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// What a group has in a partition.
+/// A group's saved offset and metadata for one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct SavedOffset {
     /// None if nothing is committed.
@@ -54,7 +54,7 @@ fn parse(text: &str, group: &str) -> Result<SavedOffsets, String> {
 
 fn from_json(text: &str) -> Result<Vec<Entry>, String> {
     let document: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    // `ottla group describe` has them in a field.
+    // `ottla group describe` nests the list in an `offsets` field.
     let rows =
         document.get("offsets").unwrap_or(&document).as_array().ok_or("it is not a list of offsets")?;
     let entry = |row: &Value| {

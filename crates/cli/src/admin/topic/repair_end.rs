@@ -93,7 +93,7 @@ async fn lacks_last_record(client: &Client, topic: &Topic, at: PartitionOffset) 
     Ok(RangeReader::new(client).first(&topic.name, at.partition, at.end - 1..at.end).await?.is_none())
 }
 
-/// Reads backwards in ranges that double.
+/// Finds the last record by reading backwards in ranges that double in size.
 async fn last_record(
     client: &Client,
     topic: &str,

@@ -6,7 +6,7 @@ use bytesize::ByteSize;
 use ottla_import::{Contents, Report, TopicRow, Verification};
 use serde_json::{Value, json};
 
-/// `serve_command` serves the copy; a dry run has none.
+/// `serve_command` is the command that starts a broker on the copy, or `None` for a dry run.
 pub(super) fn print(report: &Report, serve_command: Option<&str>, out: &mut Out) -> Result<(), Failure> {
     let contents = &report.contents;
     if serve_command.is_none() {

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-/// The most offsets that one step of a backward search covers.
-const LARGEST_WINDOW: i64 = 1 << 20;
+/// The maximum number of offsets that one step of a backward search covers.
+const MAX_WINDOW_OFFSETS: i64 = 1 << 20;
 
 /// A consumer that stops reading each partition at a given offset.
 pub(super) struct RangeReader {
@@ -51,8 +51,8 @@ impl RangeReader {
         Ok(records)
     }
 
-    /// The offset from which `range` holds `count` records that pass the filter, or all that do. Markers, aborted
-    /// records and compaction leave gaps in the offsets, so this reads backwards in growing windows.
+    /// The offset at which the last `count` matching records in `range` start, or the first match if there are fewer.
+    /// Markers, aborted records and compaction leave gaps in the offsets, so this reads backwards in growing windows.
     pub(super) async fn find_last(
         &mut self,
         topic: &str,
@@ -65,7 +65,7 @@ impl RangeReader {
         let mut missing = count as usize;
         let mut window = i64::from(count);
         while missing > 0 && !range.is_empty() {
-            window = (window * 4).min(LARGEST_WINDOW);
+            window = (window * 4).min(MAX_WINDOW_OFFSETS);
             let start = (range.end - window).max(range.start);
             self.add(topic, partition, start, Some(range.end));
             let mut offsets = Vec::new();

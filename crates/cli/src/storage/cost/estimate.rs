@@ -10,13 +10,13 @@ use ottla_disk_format::slots::Timing;
 const MIB: f64 = (1 << 20) as f64;
 /// `ottla.cluster.inline.bytes.per.second`.
 const INLINE_BYTES_PER_SECOND: f64 = 4.0 * MIB;
-/// By `ottla.cluster.flush.ms`.
+/// Derived from `ottla.cluster.flush.ms`.
 const OBJECTS_PER_SECOND: f64 = 4.0;
 /// `ottla.bucket.puts.per.second`.
 const GROUPS_PER_SECOND: f64 = 10.0;
 /// How many slots begin during one PUT while producers wait for them.
 const OVERLAPPING_GROUPS: f64 = 6.0;
-/// The most objects of a node that are not full, while producers wait for them.
+/// The maximum rate at which a node writes partly filled objects while producers are waiting.
 const URGENT_OBJECTS_PER_SECOND: f64 = 50.0;
 /// What a node has in flight to the log for waiting producers.
 const INLINE_IN_FLIGHT_BYTES: f64 = 8.0 * MIB;
@@ -33,11 +33,11 @@ const BUFFER_BYTES: f64 = 32.0 * MIB;
 const CACHE_BYTES: f64 = 64.0 * MIB;
 /// How many buffers of a job have a batch from one slot. It depends on the producers, and lies between 1 and 8.
 const READS_PER_SLOT: f64 = 2.0;
-/// By half of `ottla.bucket.delete.delay.ms`.
+/// One sweep every half `ottla.bucket.delete.delay.ms`.
 const SWEEPS_PER_SECOND: f64 = 1.0 / 30.0;
 /// With a WAL, each node reads from the bucket every 2 s, to learn whether it still can.
 const HEALTH_CHECKS_PER_SECOND: f64 = 0.5;
-/// A merge must leave a third of the parts, and a part has at most 64 MiB.
+/// A merge must reduce the number of parts to a third, and a part holds at most 64 MiB.
 const MAX_MERGED_PART_BYTES: f64 = 64.0 * MIB / 3.0;
 const MERGE_READ_BYTES: f64 = 2.0 * MIB;
 /// The average download for a consumer of a backlog, as `cargo xtask bench backlog` measures it.
@@ -115,7 +115,7 @@ impl Load {
             OBJECTS_PER_SECOND
         };
         let objects = uploaders * flushes.max(uploaded / OBJECT_BYTES);
-        // A group leaves when none is in flight, or within the budget, or for a waiting producer, or when it is full.
+        // A group is written when none is in flight, the PUT budget allows it, a producer is waiting, or it is full.
         let in_flight = if producers_wait { OVERLAPPING_GROUPS } else { 1.0 };
         let full_groups = (bytes_per_second - uploaders * uploaded) / GROUP_BYTES;
         let most = GROUPS_PER_SECOND.max(in_flight / put_seconds).max(full_groups);
@@ -166,7 +166,7 @@ impl Load {
     }
 }
 
-/// Heartbeats a second, which follow each second without a write, if writes arrive at random at this rate.
+/// The heartbeats per second if writes arrive randomly at this rate. A heartbeat follows each second with no write.
 fn heartbeats(writes_per_second: f64) -> f64 {
     if writes_per_second > 0.0 { writes_per_second / writes_per_second.exp_m1() } else { 1.0 }
 }

@@ -28,7 +28,7 @@ impl Columns {
         })
     }
 
-    /// For several groups, Kafka puts the group in front.
+    /// When Kafka exports several groups, the group is the first column.
     fn by_position(has_group: bool) -> Columns {
         let topic = usize::from(has_group);
         Columns {
@@ -61,7 +61,8 @@ pub(super) fn entries(text: &str, group: &str) -> Result<Vec<Entry>, String> {
         rows.into_iter().skip(has_heading.into()).filter(|(_, fields)| !is_heading(fields))
     {
         let wrong = |why: String| format!("line {number} {why}");
-        // A file may mix lines with and without a group. A number in the topic's place is more likely a split offset.
+        // A file may mix lines with and without a group. A number in the topic column more likely means that a
+        // separator split the offset in two.
         if !has_heading
             && !has_group
             && fields.len() == 4
@@ -78,7 +79,7 @@ pub(super) fn entries(text: &str, group: &str) -> Result<Vec<Entry>, String> {
         if fields.len() <= columns.topic.max(columns.partition).max(columns.offset) {
             return Err(wrong("is neither JSON nor TOPIC,PARTITION,OFFSET".to_owned()));
         }
-        // A printed table does not quote its last cells, so their number says nothing, and their text is not exact.
+        // A printed table does not quote its last cells, so neither the field count nor their text is reliable.
         let is_printed = has_heading && separator == ' ';
         if !is_printed && fields.iter().skip(columns.count).any(|field| !field.is_empty()) {
             return Err(wrong(format!("has {} fields instead of {}", fields.len(), columns.count)));

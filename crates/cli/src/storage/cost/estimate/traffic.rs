@@ -5,17 +5,17 @@ use super::super::Traffic;
 use super::Load;
 use ottla_disk_format::GROUP_HEADER;
 
-/// A forwarded Produce and its response, apart from the batch, with the framing of TLS.
+/// The overhead of a forwarded Produce request and its response, including TLS framing but not the batch.
 const REQUEST_BYTES: f64 = 170.0;
-/// What replaces a batch that is in a data object, and its row in the response.
+/// The size of a reference to a batch in a data object, plus its row in the response.
 const REFERENCE_BYTES: f64 = 135.0;
 /// Producers that wait for an object put several batches into a request. This is fitted to the benchmark.
 const REFERENCES_PER_REQUEST: f64 = 2.3;
-/// A batch in the flush jobs that the leader gives to its replicas, as measured there.
+/// The bytes per batch in the flush jobs that the leader sends to replicas, as measured in the benchmark.
 const JOB_ENTRY_BYTES: f64 = 25.0;
-/// A batch's record in the log, apart from the batch.
+/// The overhead of a batch's log record, excluding the batch itself.
 const ENTRY_BYTES: f64 = 100.0;
-/// A replica's request for news of the log, and a response that names one slot.
+/// The size of a replica's poll for log updates, plus a response that names one slot.
 const NEWS_BYTES: f64 = 260.0;
 /// A replica's health reports, each with a handshake, and its requests for jobs and numbers.
 const IDLE_BYTES_PER_SECOND: f64 = 2000.0;
