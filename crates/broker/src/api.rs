@@ -117,8 +117,8 @@ pub(crate) enum Outcome<T> {
     Close(String),
     /// It sends this response and closes the connection. The text gives the reason and goes to the log.
     SendAndClose(T, String),
-    /// It has this outcome, and the connection is muted for this long afterwards. A response with a throttle time mutes
-    /// its connection without it.
+    /// Applies the inner outcome, then mutes the connection for this long. A response with a throttle time mutes its
+    /// connection even without this wrapper.
     Muted(Box<Outcome<T>>, Duration),
 }
 
@@ -143,13 +143,13 @@ impl<T: Response> From<Result<Outcome<T>, AnswerError>> for Outcome<T> {
     }
 }
 
-/// Why a request gets no response. None of it is an error of the client.
+/// Why a request gets no response. None of these is a client error.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AnswerError {
     /// The host gives no answer.
     #[error(transparent)]
     Host(#[from] HostError),
-    /// No id can be drawn.
+    /// A random id could not be generated.
     #[error(transparent)]
     NoRandomness(#[from] NoRandomness),
     /// The connection has ended.
@@ -157,7 +157,7 @@ pub(crate) enum AnswerError {
     ClientLeft,
 }
 
-/// The isolation level of a reader. A level without a meaning is 0.
+/// A reader's isolation level. Unknown values are treated as 0, `read_uncommitted`.
 fn isolation(level: i8) -> Isolation {
     if level == 1 { Isolation::Committed } else { Isolation::Uncommitted }
 }
@@ -195,7 +195,7 @@ pub(crate) enum OnReplica {
     ForwardedOneWay,
     /// It answers NOT_COORDINATOR.
     Coordinator,
-    /// It answers with an empty list, because clients join the lists of all brokers.
+    /// It answers with an empty list, because clients merge the lists from all brokers.
     Empty,
 }
 
@@ -245,9 +245,9 @@ macro_rules! apis {
     (@who Checked $file:ident) => { Authorization::Checked($file::authorize) };
 }
 
-// The column `who` says who may use the API: everyone; everyone, with an answer that shows only what the client may
-// see; or the clients that the function `authorize` of its file lets in. The last column is an [`OnReplica`], or says
-// that the function `on_replica` of its file chooses one.
+// The `who` column says who may use the API: `Everyone`; everyone, but with the response `Filtered` to what the client
+// may see; or, if `Checked`, the clients that the file's `authorize` function admits. The last column is an
+// [`OnReplica`], or `ByRequest` if the file's `on_replica` function chooses one.
 //
 // file                             request                             repeat  order    who      on a replica
 apis! {
@@ -351,8 +351,8 @@ fn named_once<T, K: Ord + Clone>(items: Vec<T>, name: impl Fn(&T) -> K) -> (Vec<
     (once, counts.into_keys().collect())
 }
 
-/// Takes out of both lists, whose items belong together, those for which the client's quota has no partitions left, and
-/// returns those of the first list. `costs` are the partitions of each.
+/// Removes the items that exceed the client's partition mutation quota from the parallel lists `asked` and `commands`,
+/// and returns those removed from `asked`. `costs` gives each item's partition count.
 fn take_over_quota<A, B>(
     mutations: &Mutations<'_>,
     costs: impl Iterator<Item = i64>,
@@ -362,7 +362,7 @@ fn take_over_quota<A, B>(
     let items = std::mem::take(asked).into_iter().zip(std::mem::take(commands));
     let mut over = Vec::new();
     for ((ask, command), cost) in items.zip(costs) {
-        // A topic that costs nothing is refused for another reason.
+        // A topic with zero cost will be rejected for another reason.
         if cost == 0 || mutations.admit(cost) {
             asked.push(ask);
             commands.push(command);

@@ -52,9 +52,9 @@ pub struct NodeOptions {
     pub internal: AdvertisedAddress,
     /// The settings, as given at start.
     pub settings: Settings,
-    /// Receives the status of the node. Its owner ends the role when the node yields.
+    /// Receives the node's status. Its owner ends the current role when the node yields.
     pub health: NodeHealth,
-    /// The same value for every role of the process.
+    /// Shared across all the roles that the process takes.
     pub heard: HeardAnnouncements,
 }
 
@@ -66,14 +66,14 @@ pub struct Membership {
     health: NodeHealth,
     /// The leader accepts other nodes once it has a context.
     listener: Option<NodeAcceptor>,
-    /// They end by themselves after `stop`.
+    /// Tasks that finish on their own after `stop`.
     tasks: JoinSet<()>,
-    /// They run until they are dropped.
+    /// Tasks that run until they are dropped.
     endless_tasks: JoinSet<()>,
     stop: watch::Sender<bool>,
 }
 
-/// What both roles begin with.
+/// The state that a node needs to join in either role.
 struct Entrant {
     monitor: Arc<Monitor>,
     socket: PeerListener,
@@ -117,7 +117,7 @@ impl Membership {
         }
     }
 
-    /// The context of this node.
+    /// Adds this node's id, role and health to a context.
     pub(crate) fn complete(&self, context: Context) -> Context {
         Context { node_id: self.node_id, role: self.role.clone(), health: self.health.clone(), ..context }
     }
@@ -129,8 +129,8 @@ impl Membership {
         }
     }
 
-    /// A replica ends its session, so that the leader takes it out of Metadata. The leader lets the responses to
-    /// forwarded requests leave.
+    /// A replica ends its session, so that the leader removes it from Metadata. A leader finishes sending its responses
+    /// to forwarded requests.
     pub(crate) async fn leave(mut self) {
         self.stop.send_replace(true);
         self.endless_tasks.shutdown().await;

@@ -60,7 +60,7 @@ pub struct Context {
     pub(crate) response_budget: ResponseBudget,
     /// The rate limit for consumers of a backlog in a bucket.
     pub(crate) backlog_pacing: Arc<Pacing>,
-    /// The partitions that producers without idempotence write, on a node of a cluster.
+    /// On a cluster node, the partitions that non-idempotent producers write to.
     pub(crate) writers: Arc<Writers>,
     /// On the leader of a cluster, tells replicas of the transactions that begin.
     pub(crate) announcer: Arc<Announcer>,
@@ -75,7 +75,7 @@ pub struct Context {
     pub(crate) listener: Arc<Listener>,
     /// All listeners, in the order of `listeners`.
     pub(crate) listeners: Arc<[ServedListener]>,
-    /// The settings of the start, without the dynamic configuration.
+    /// The settings given at startup, without the dynamic configuration.
     pub(crate) given_settings: Arc<Settings>,
     /// Held while a change of keystores or truststores is checked and applied.
     pub(crate) store_changes: Arc<tokio::sync::Mutex<()>>,
@@ -98,7 +98,7 @@ pub struct Context {
 pub struct ContextOptions {
     /// The address that clients connect to. Its port is not 0.
     pub advertised: AdvertisedAddress,
-    /// The data folder, or "memory"; clients see it as the log directory.
+    /// The data directory, or "memory". Clients see it as the log directory.
     pub data_folder: String,
     /// The limits of connections and their memory.
     pub limits: Limits,
@@ -207,7 +207,7 @@ impl Context {
         Rights::new(&self.authorizer, self.host.settings().access(), session.caller())
     }
 
-    /// The partitions that the client of a session may create and delete.
+    /// The client's quota for creating and deleting partitions.
     pub(crate) fn mutations<'a>(&'a self, session: &'a Session, is_strict: bool) -> Mutations<'a> {
         self.host.settings().quotas().mutations(session.client(), is_strict)
     }
@@ -228,7 +228,7 @@ impl Context {
         &self.host
     }
 
-    /// What the node of a cluster knows about its health. A single broker never has a fault there.
+    /// A cluster node's view of its own health. It never reports a fault on a single broker.
     pub fn health(&self) -> &NodeHealth {
         &self.health
     }
@@ -248,7 +248,7 @@ impl Context {
         &self.listener.advertised
     }
 
-    /// The data folder as clients see it, or "memory".
+    /// The data directory as clients see it, or "memory".
     pub fn data_folder(&self) -> &str {
         &self.data_folder
     }
@@ -261,8 +261,8 @@ impl Context {
         Ok(stored::read_plan(&self.reader, plan).await?.chunks)
     }
 
-    /// Downloads parts and batches from the bucket, many at once. Reads find them in memory while the result exists.
-    /// It must not be called without a bucket.
+    /// Downloads parts and batches from the bucket concurrently. They stay in memory for reads until the result is
+    /// dropped. Must not be called without a bucket.
     pub async fn prefetch(&self, sources: &[Source]) -> Prefetch {
         let wanted: Vec<_> = sources.iter().map(stored::wanted_read).collect();
         stored::prefetch_all(&self.reader, &wanted).await

@@ -52,7 +52,7 @@ fn failure(why: impl ToString) -> DirectError {
 }
 
 impl Context {
-    /// Creates a topic with configuration under Kafka's names.
+    /// Creates a topic. `configs` uses Kafka's configuration keys.
     ///
     /// # Errors
     /// The topic exists, an argument is not legal, or the broker has stopped.
@@ -83,7 +83,7 @@ impl Context {
     /// The topic does not exist or cannot be read, or the broker has stopped.
     pub async fn records(&self, topic: &str, isolation: Isolation) -> Result<Vec<Record>, DirectError> {
         let name = topic.to_owned();
-        // The ends of all partitions are taken at one moment, so that a later transaction is not seen in part.
+        // Read all end offsets at the same moment, so that a later transaction is never partly visible.
         let ends = self.host.read(move |shard, _| {
             let topic = shard.catalog().topic_named(&name).ok_or(TopicError::UnknownName(name))?;
             let partitions =

@@ -1,8 +1,8 @@
 //! Runs the state machine and the log, one thread at a time, and sends no reply before it is durable.
 //!
-//! Every answer is stamped with the end of the log when it was computed, and leaves when all before that is durable. So
-//! neither a write nor a read shows what a crash could take back, and no API has to wait itself. The one exception is
-//! a step of a transaction whose reply the core has marked as early.
+//! Each reply is stamped with the log's end position at the time it is computed, and is sent once the log is durable up
+//! to there. So neither writes nor reads expose state that a crash could undo, and no API handler has to wait for
+//! durability itself. The only exception is a transaction step whose reply the core has marked as early.
 
 mod admission;
 mod clock;
@@ -97,7 +97,7 @@ use tokio::sync::oneshot;
 /// Why the host gives no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostError {
-    /// The host has ended, or does not write the log.
+    /// The host has stopped, or this node is not the leader.
     #[error("the shard is not responding: it is shutting down, or its log has failed")]
     Gone,
     /// The log has refused a record of this command. The host continues, and another try may succeed.
@@ -105,13 +105,13 @@ pub enum HostError {
     RecordRefused,
 }
 
-/// The disk has no room for more data; what frees room, and what ends transactions, is still accepted. A Produce that
-/// refers to a closed data object is refused in the same way.
+/// The disk has no room for more data. Commands that free space or end transactions are still accepted. A Produce that
+/// refers to a closed data object is rejected with the same error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the disk has no room for more data")]
 pub struct NoRoom;
 
-/// The outcome of a Produce that was put to the core.
+/// The outcome of a Produce that was submitted to the core.
 #[derive(Debug)]
 pub struct ProduceOutcome {
     /// A result for each batch, in order.
@@ -124,10 +124,10 @@ type Deliver = Box<dyn FnOnce() + Send>;
 type ReadShard = Box<dyn FnOnce(&Shard, Millis) -> Deliver + Send>;
 type PeekShard = Box<dyn FnOnce(&Shard, Millis, &mut Watchers) + Send>;
 
-/// Where the stages of a request are noted that is traced.
+/// Records the stages of a request, if it is traced.
 type TraceNotes = Option<Arc<Notes>>;
 
-/// What a read looks at. It need not wait for the records of anything else.
+/// The part of the state that a read sees. The read need not wait for unrelated records to become durable.
 #[derive(Clone, Copy, Debug)]
 enum ReadScope {
     All,
@@ -154,7 +154,7 @@ enum Message {
     Snapshot(oneshot::Sender<()>),
     /// The snapshot writer wants the next piece of the snapshot.
     SnapshotPiece,
-    /// The snapshot is on disk, so many bytes, or failed.
+    /// The size in bytes of the snapshot that was written, or the error.
     SnapshotWritten(Result<u64, String>),
     RunsWritten(JobId, Box<Result<rewrite::JobResult, rewrite::JobError>>),
     /// There is more to do than fitted into a turn.
@@ -193,7 +193,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// The same host, asked on behalf of a request that is traced.
+    /// Returns a handle to the same host that records the stages of a traced request.
     pub(crate) fn traced(&self, notes: Arc<Notes>) -> Host {
         Host { traced: Some(notes), ..self.clone() }
     }
@@ -208,8 +208,8 @@ impl Host {
         reply.await.map_err(|_| HostError::Gone)?
     }
 
-    /// As [`Host::submit`], for a command that is made from the state just before its step. Unlike a read followed by
-    /// a command, it takes its place in the order with its first poll. Also returns what `make` has seen.
+    /// Like [`Host::submit`], but builds the command from the state just before it runs. Unlike a read followed by a
+    /// command, its order among other commands is fixed by its first poll. Also returns the second value from `make`.
     pub(crate) async fn submit_with<C: Command, T: Send + 'static>(
         &self,
         make: impl FnOnce(&Shard) -> (C, T) + Send + 'static,
@@ -258,7 +258,7 @@ impl Host {
         outcome.await.map_err(|_| HostError::Gone)?
     }
 
-    /// Looks at the core; what was seen arrives when everything it rests on is durable.
+    /// Reads the core's state. The result arrives once everything it depends on is durable.
     ///
     /// # Errors
     /// The host is gone.
@@ -269,9 +269,8 @@ impl Host {
         self.read_as(ReadScope::All, look).await
     }
 
-    /// As [`Host::read`], for a look at topics, configuration, rights and nodes only. It does not wait for
-    /// the records of partitions, transactions, groups and offsets. Between two turns it needs no lock, and the time
-    /// that it gets is that of the last turn.
+    /// Like [`Host::read`], but only for topics, configuration, permissions and nodes. It does not wait for partition,
+    /// transaction, group or offset records. Between turns it needs no lock, and `look` gets the time of the last turn.
     ///
     /// # Errors
     /// The host is gone.
@@ -287,8 +286,8 @@ impl Host {
         self.read_as(ReadScope::Catalog, look).await
     }
 
-    /// As [`Host::read`], for reading the catalog, the starts of partitions, and what lies below their high watermarks.
-    /// It is also answered while a WAL commits nothing.
+    /// Like [`Host::read`], but only for the catalog, log start offsets and data below the high watermarks. It
+    /// completes even while the WAL is stalled.
     pub(crate) async fn read_bounds<R: Send + 'static>(
         &self,
         look: impl FnOnce(&Shard, Millis) -> R + Send + 'static,
@@ -296,7 +295,7 @@ impl Host {
         self.read_as(ReadScope::Bounds, look).await
     }
 
-    /// As [`Host::settled`], but while a WAL commits nothing, it only waits for the proof that no other node had led
+    /// Like [`Host::settled`], but while the WAL is stalled, it only waits for proof that no other node had taken over
     /// before the call.
     pub(crate) async fn confirm_leadership(&self) -> Result<(), HostError> {
         self.read_as(ReadScope::Nothing, |_, _| ()).await
@@ -316,8 +315,8 @@ impl Host {
         arrived.await.map_err(|_| HostError::Gone)
     }
 
-    /// Looks at the core without waiting for the disk: only for what lies below high watermarks, which is durable
-    /// already. The closure may register a [`Watch`] on partitions it found too little in.
+    /// Reads the core's state without waiting for the disk. Use it only for data below the high watermarks, which is
+    /// already durable. The closure may register a [`Watch`] on partitions that had too little data.
     ///
     /// # Errors
     /// The host is gone.
@@ -342,7 +341,7 @@ impl Host {
         shared.try_read(|view| look(&view.shard, &shared.watchers))
     }
 
-    /// A request that is traced sends messages, which note its stages.
+    /// Returns `None` for a traced request, which must go through messages so that its stages are recorded.
     fn shared_shard(&self) -> Option<&SharedShard> {
         match &self.backend {
             Backend::Leader(leader) if self.traced.is_none() => leader.shared_shard(),
@@ -350,7 +349,8 @@ impl Host {
         }
     }
 
-    /// Waits until everything the log holds now is durable: after it, what was peeked at before may be sent to clients.
+    /// Waits until everything currently in the log is durable. The results of earlier peeks may then be sent to
+    /// clients.
     ///
     /// # Errors
     /// The host is gone.
@@ -387,7 +387,7 @@ impl Host {
         }
     }
 
-    /// Settings that need no command to be read.
+    /// The settings that can be read without a command.
     pub(crate) fn settings(&self) -> &LiveSettings {
         &self.settings
     }
@@ -397,18 +397,19 @@ impl Host {
         self.settings.threads
     }
 
-    /// Figures since the start.
+    /// The metrics collected since startup.
     pub fn metrics(&self) -> &Metrics {
         &self.metrics
     }
 
-    /// Asks the host to stop: what was appended becomes durable, answers that wait for it leave, then the thread ends.
+    /// Asks the host to stop. It makes all appended records durable and sends the pending replies before its thread
+    /// exits.
     pub fn stop(&self) {
-        // A host that is gone has stopped.
+        // If the host is gone, it has already stopped.
         let _ = self.send(Message::Stop);
     }
 
-    /// A question is about to be put: notes it if the request is traced.
+    /// Records that a traced request is about to call the host.
     fn asked(&self) -> TraceNotes {
         reach(&self.traced, Stage::Asked);
         self.traced.clone()

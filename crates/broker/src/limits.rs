@@ -15,13 +15,12 @@ pub const LARGEST_BATCH: u64 = 32 << 20;
 pub struct Limits {
     /// `socket.request.max.bytes`: the largest request, in bytes without its length prefix. Default 64 MiB.
     pub max_request_bytes: usize,
-    /// `queued.max.request.bytes`: requests that were received or are being answered, of all connections together, in
-    /// bytes. It includes one of the largest. Default 88 MiB.
+    /// `queued.max.request.bytes`: the total bytes of queued and in-progress requests across all connections. This
+    /// includes room for one request of the maximum size. Default 88 MiB.
     pub max_queued_bytes: usize,
-    /// `ottla.queued.max.response.bytes`: responses that their clients have not read yet, of all connections together,
-    /// in bytes. Default 24 MiB.
+    /// `ottla.queued.max.response.bytes`: the total bytes of unread responses across all connections. Default 24 MiB.
     pub max_response_bytes: u64,
-    /// Large answers that are being built, of all connections together, in bytes. One answer at a time may exceed it.
+    /// The total bytes of large responses being built across all connections. One response at a time may exceed it.
     /// Default 16 MiB.
     pub max_answer_build_bytes: usize,
     /// How long one request may work on patterns, filters and compressed batches. Default 10 seconds.

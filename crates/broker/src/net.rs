@@ -56,7 +56,7 @@ pub(crate) enum Reply {
     Muted(Box<Reply>, Duration),
 }
 
-/// The reason of a [`Reply::Close`] that is no error: each takeover ends the requests that replicas have forwarded.
+/// A [`Reply::Close`] reason that is not an error: every takeover interrupts the requests that replicas have forwarded.
 pub(crate) const LEADER_LOST: &str = "the connection to the leader was lost";
 
 /// Why a request was not begun.
@@ -71,7 +71,7 @@ pub(crate) enum BeginError {
 /// A request that has begun. It is polled once at that moment, and later in the order of the requests.
 pub(crate) type ReplyFuture = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
-/// A kind of request that overlaps with its like, so that they share writes to the log.
+/// A kind of request that may overlap with others of the same kind, so that they share log writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Overlap {
     /// Requests with records.
@@ -116,7 +116,7 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         session
     }
 
-    /// Whether the node may begin this request again in its next role, because that cannot repeat its effect.
+    /// Whether the node may restart this request in its next role, because doing so cannot apply it twice.
     fn may_repeat(&self, _session: &Self::Session, _frame: &Bytes) -> bool {
         false
     }
@@ -126,8 +126,8 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         FrameBounds::of_requests()
     }
 
-    /// Begins to answer a request. `frame` starts behind the length prefix. The arrays of
-    /// the request may take `memory` bytes.
+    /// Starts handling a request. `frame` excludes the length prefix. The request's decoded arrays may use `memory`
+    /// bytes.
     ///
     /// # Errors
     /// The request cannot be decoded, or only with more memory.
@@ -149,15 +149,15 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         None
     }
 
-    /// Judges a connection that was accepted.
+    /// Decides whether to serve a newly accepted connection.
     fn admit(&self, address: IpAddr, open: OpenCounts) -> Admission;
 
-    /// How long the listener accepts no connection after the one it has just accepted.
+    /// How long the listener pauses before accepting the next connection.
     fn accept_pause(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// A number that grows when connections that are muted may go on.
+    /// A counter that increases whenever muted connections may resume.
     fn unmutes(&self) -> u64 {
         0
     }

@@ -1,8 +1,8 @@
 //! Client quotas (KIP-13, KIP-124, KIP-599): meters of what clients use, and how long one that used too much has to
 //! wait.
 //!
-//! Limits are in the log (ottla_core::quotas) and hold from the record on that sets them. Meters are in memory and
-//! begin empty. A client waits because its connection is not read.
+//! Limits are stored in the log (`ottla_core::quotas`) and take effect with the record that sets them. Meters are kept
+//! in memory and start empty. The broker throttles a client by not reading from its connection.
 
 mod connections;
 mod limits;
@@ -28,15 +28,15 @@ use tokio::time::Instant;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub(crate) enum QuotaKind {
-    /// Bytes of records that are produced, a second.
+    /// Record bytes produced per second.
     Produce,
-    /// Bytes of fetch responses, a second.
+    /// Fetch response bytes per second.
     Fetch,
     /// Time spent on requests, in percent of one thread.
     RequestTime,
-    /// Partitions that are created or deleted, a second.
+    /// Partitions created or deleted per second.
     ControllerMutations,
-    /// Connections from an address, a second.
+    /// Connections from one address per second.
     ConnectionCreation,
 }
 
@@ -75,7 +75,7 @@ impl QuotaKind {
     }
 }
 
-/// Who uses something: the name of the user without its type, and the client id.
+/// The identity that usage is charged to: the user name without its principal type, and the client id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Client<'a> {
     pub(crate) user: &'a str,
@@ -83,7 +83,7 @@ pub(crate) struct Client<'a> {
 }
 
 /// A meter that was not used for this long is dropped.
-const UNUSED: f64 = 3600.0;
+const MAX_IDLE_SECONDS: f64 = 3600.0;
 /// Meters are swept when new ones have taken this many bytes.
 const SWEEP_AFTER_BYTES: usize = 1 << 20;
 /// Bytes of meters that a sweep keeps. Clients choose their client ids, so the least recently used meters are dropped.
@@ -162,8 +162,8 @@ impl ClientQuotas {
         self.raises.load(Ordering::Relaxed)
     }
 
-    /// Counts a connection from an address. Returns for how long the connection is held and then closed, because the
-    /// address opens connections too fast; then it is not counted.
+    /// Counts a connection from an address. If the address is connecting too fast, the connection is not counted, and
+    /// this returns how long to hold it before closing it.
     pub(crate) fn connect(&self, address: IpAddr) -> Duration {
         if !self.limits_any(QuotaKind::ConnectionCreation) {
             return Duration::ZERO;
@@ -182,8 +182,8 @@ impl ClientQuotas {
         self.limited.load(Ordering::Relaxed) & kind.bit() != 0
     }
 
-    /// Counts what a client used, and returns how long it has to wait. Bytes may cost minutes, request time at most one
-    /// window.
+    /// Records a client's usage and returns its throttle time. That can be minutes for a byte rate, but is at most one
+    /// window for request time.
     pub(crate) fn record(&self, kind: QuotaKind, client: Client<'_>, amount: f64) -> Duration {
         let Some((limit, bucket)) = self.limit(kind, client) else { return Duration::ZERO };
         let now = self.now();
@@ -193,7 +193,7 @@ impl ClientQuotas {
         self.impose(kind, rate.throttle(limit, self.windows, now))
     }
 
-    /// Counts what a client would use, unless it has to wait: then nothing is counted.
+    /// Records the usage only if it would not throttle the client. Returns the throttle time.
     pub(crate) fn try_record(&self, kind: QuotaKind, client: Client<'_>, amount: f64) -> Duration {
         let Some((limit, bucket)) = self.limit(kind, client) else { return Duration::ZERO };
         let now = self.now();
@@ -202,8 +202,8 @@ impl ClientQuotas {
         self.impose(kind, throttle)
     }
 
-    /// The most of something that a client may use at once: what its limit gives in all full windows. None
-    /// without a limit.
+    /// The largest amount that a client may use at once: its limit summed over all full windows. `None` if it
+    /// has no limit.
     pub(crate) fn most_at_once(&self, kind: QuotaKind, client: Client<'_>) -> Option<f64> {
         let (limit, _) = self.limit(kind, client)?;
         Some(limit * self.windows.full_seconds())
@@ -289,7 +289,7 @@ impl Meters {
             total += bytes;
             total > MAX_METER_BYTES
         });
-        let cutoff = first_over.map_or(now - UNUSED, |(at, _)| at.max(now - UNUSED));
+        let cutoff = first_over.map_or(now - MAX_IDLE_SECONDS, |(at, _)| at.max(now - MAX_IDLE_SECONDS));
         self.addresses.retain(|_, used| used.at > cutoff);
         self.rates.retain(|_, used| used.at > cutoff);
         self.buckets.retain(|_, used| used.at > cutoff);
@@ -327,7 +327,7 @@ impl Mutations<'_> {
         self.limit.is_some()
     }
 
-    /// Counts partitions, and returns whether they may be created or deleted. Without strictness they may.
+    /// Counts partitions, and returns whether they may be created or deleted. Always true unless the quota is strict.
     pub(crate) fn admit(&self, partitions: i64) -> bool {
         let Some((limit, bucket)) = &self.limit else { return true };
         let windows = self.quotas.controller_windows;
@@ -371,7 +371,7 @@ mod tests {
         assert!((meters.addresses.len() - 1) * METER_BYTES <= MAX_METER_BYTES + SWEEP_AFTER_BYTES);
         assert!(meters.addresses.contains_key(&address(40_000)));
         for number in 50_000..53_000 {
-            meters.address(address(number), 51.0 + UNUSED);
+            meters.address(address(number), 51.0 + MAX_IDLE_SECONDS);
         }
         assert_eq!(meters.addresses.len(), 3000);
     }

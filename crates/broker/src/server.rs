@@ -20,11 +20,11 @@ use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
 
-/// How often the files of keys, certificates and users are looked at (S-42, S-123).
+/// How often the key, certificate and user files are checked for changes (S-42, S-123).
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A broker that serves TCP listeners. Dropping it ends it and its connections at once; [`Server::stop`] lets
-/// responses under way leave first.
+/// A broker that serves TCP listeners. Dropping it closes all connections immediately, whereas [`Server::stop`] sends
+/// pending responses first.
 #[derive(Debug)]
 pub struct Server {
     context: Arc<Context>,
@@ -72,8 +72,8 @@ impl Server {
         Server::start(listeners, membership.complete(context), Some(membership))
     }
 
-    /// Serves in the place of a leader that has stopped, whose context this is. Requests to a coordinator get
-    /// NOT_COORDINATOR, and others lose their connection. It does not need the host.
+    /// Stands in for a leader that has stopped, using that leader's context. Coordinator requests get NOT_COORDINATOR,
+    /// and other requests close their connection. It does not need the host.
     ///
     /// # Errors
     /// As for [`Server::bind_all`].
@@ -129,8 +129,8 @@ impl Server {
         &self.context
     }
 
-    /// Reads the keys, certificates and users of PLAIN of all listeners again. A set that cannot be used is logged, and
-    /// the one before stays in force.
+    /// Reloads the keys, certificates and PLAIN users of all listeners. If a set is unusable, the error is logged and
+    /// the previous set stays in effect.
     pub fn reload_certificates(&self) {
         self.context.listeners.iter().for_each(|served| served.reload(true));
     }

@@ -33,7 +33,7 @@ const MAX_COMMIT_PAUSE: Duration = Duration::from_secs(300);
 
 /// What the APIs know of the connection that a request came through.
 ///
-/// The connection owns it. Each request gets the session of the moment at which it began, and keeps it while it waits
+/// The connection owns the session. Each request sees the session as it was when the request began, even after waiting
 /// (S-02).
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
@@ -58,7 +58,8 @@ pub(crate) struct Session {
     produces: Arc<PendingProduces>,
     /// The group and the time of the last commit of offsets from outside a group.
     last_commit: Arc<Mutex<Option<(String, Instant)>>>,
-    /// The client knows of the takeovers up to this time: it has connected then, or a Fetch has reported one.
+    /// The client knows about all takeovers up to this time, which is when it connected or the time of the last
+    /// takeover that a Fetch reported.
     informed_at: Arc<Mutex<Instant>>,
     /// When a Fetch from another zone last found no closer replica.
     pub(crate) no_closer_replica_at: Arc<Mutex<Option<Instant>>>,
@@ -75,7 +76,8 @@ struct PendingProduces {
     unproven: Arc<UnprovenDuplicates>,
 }
 
-/// The end of the queue of those Produce requests that wait for a data object of the leader, or behind one.
+/// The back of the queue of Produce requests that are waiting for one of the leader's data objects, or behind such a
+/// request.
 #[derive(Debug, Default)]
 pub(crate) struct ProduceOrder {
     /// Completes when the last of them is submitted, and fails if it is dropped before.
@@ -142,13 +144,13 @@ impl Session {
         self.login.as_ref().map_or_else(|| self.origin.as_ref()?.mechanism, |login| login.mechanism())
     }
 
-    /// The client, for the notes of its destructive changes.
+    /// The client, as recorded in the notes about destructive changes.
     pub(crate) fn author(&self) -> Author {
         let Caller { principal, host, .. } = self.caller();
         Author { principal: principal.into(), host: host.to_string() }
     }
 
-    /// A command of this client that may destroy something.
+    /// Attributes a potentially destructive command to this client.
     pub(crate) fn attributed<C>(&self, command: C) -> Attributed<C> {
         Attributed { author: Some(self.author()), command }
     }
@@ -175,8 +177,8 @@ impl Session {
         is_news
     }
 
-    /// The connection to the leader, for a client of the replica `node_id` that has authenticated. A reauthentication
-    /// cannot change the principal. None if it has changed whether the login is by a delegation token.
+    /// The connection to the leader for an authenticated client of replica `node_id`. Reauthentication cannot change
+    /// the principal. Returns `None` if the client has switched to or from a delegation token.
     pub(crate) fn upstream(
         &self,
         route: &Arc<LeaderRoute>,
@@ -203,8 +205,8 @@ impl Session {
         self.upstream.get().is_some()
     }
 
-    /// The session of a connection whose client has yet to authenticate, if the listener has SASL. The login raises the
-    /// bounds of frames when the client has authenticated.
+    /// The session of a new connection, which must still authenticate if the listener uses SASL. A successful login
+    /// raises the frame size limits.
     pub(crate) fn before_login(
         listener: Arc<Listener>,
         peer: SocketAddr,

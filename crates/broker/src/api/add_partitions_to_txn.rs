@@ -49,7 +49,7 @@ pub(crate) fn authorize(
         return Verdict::Refused(refused_topics(topics, |_| TRANSACTIONAL_ID_DENIED));
     }
     let mut checks = TopicChecks::new(rights, Operation::Write);
-    // Topics that the broker keeps for itself are refused like denied ones.
+    // Internal topics are rejected like unauthorized ones.
     let mut denies = |name: &Text| is_internal(name) || !checks.allows(name);
     let denied: BTreeSet<&Text> =
         topics.iter().map(|topic| &topic.name).filter(|name| denies(name)).collect();

@@ -32,12 +32,13 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Bytes that the arrays of a request may take in addition to its frame, at most: about ten thousand partitions.
-const MOST_MEMORY: usize = 4 << 20;
+/// The maximum memory for a request's decoded arrays, on top of its frame: about ten thousand partitions.
+const MAX_DECODED_BYTES: usize = 4 << 20;
 /// A request is large if its frame, or the memory that it was given for its arrays, exceeds this many bytes.
 const LARGE_REQUEST: usize = 256 << 10;
-/// A larger OffsetCommit, with about a thousand partitions, does not overlap. It may then leave the network thread.
-const MAX_OVERLAPPING_COMMIT: usize = 16 << 10;
+/// An OffsetCommit above this size, about a thousand partitions, does not overlap with other requests, so it can be
+/// moved off the network thread.
+const MAX_OVERLAP_COMMIT_BYTES: usize = 16 << 10;
 /// Bytes of the length prefix of a frame.
 const PREFIX: u64 = 4;
 
@@ -59,8 +60,8 @@ impl ApiRow {
         APIS.get(usize::from(position))
     }
 
-    /// Whether a request that a takeover interrupts can begin again. A Fetch changes only its session, which ends with
-    /// the role.
+    /// Whether a request interrupted by a takeover can be restarted. A Fetch changes only its fetch session, which does
+    /// not survive the role change.
     fn survives_takeover(&self) -> bool {
         self.repeat == Repeat::Repeats || self.key == ApiKey::FETCH
     }
@@ -69,7 +70,7 @@ impl ApiRow {
         match self.order {
             Order::InOrder => None,
             Order::Overlaps if self.key == ApiKey::PRODUCE => Some(Overlap::Records),
-            Order::Overlaps => (frame_bytes <= MAX_OVERLAPPING_COMMIT).then_some(Overlap::Commits),
+            Order::Overlaps => (frame_bytes <= MAX_OVERLAP_COMMIT_BYTES).then_some(Overlap::Commits),
         }
     }
 
@@ -86,11 +87,11 @@ impl ApiRow {
     }
 }
 
-/// Numbers of APIs lie below this one.
+/// All API keys are below this value.
 const KEYS: usize = 128;
 
-/// The position in [`APIS`] by the number of the API; past its end for an API that is not served. It is read several
-/// times a request.
+/// Maps an API key to its index in [`APIS`], or to an out-of-range index if the API is not served. It is read several
+/// times per request.
 static ROWS: [u8; KEYS] = {
     let mut rows = [u8::MAX; KEYS];
     let mut position = 0;
@@ -109,8 +110,8 @@ pub(super) struct Call {
     session: Arc<Session>,
     version: i16,
     correlation_id: i32,
-    /// Whether the request is too large to be answered on a network thread. One that overlaps stays there anyway,
-    /// because it must take its place in the order first.
+    /// Whether the request is too large to handle on a network thread. An overlapping request stays there regardless,
+    /// because its order must be fixed first.
     needs_pool: bool,
 }
 
@@ -142,7 +143,7 @@ pub(crate) struct Dispatch {
     context: Arc<Context>,
     /// The listener whose connections are answered.
     listener: Arc<Listener>,
-    /// The client of a replica, if this dispatch serves only its connection.
+    /// The forwarded client, if this dispatch serves a single connection from a replica.
     origin: Option<Arc<ForwardedClient>>,
 }
 
@@ -266,7 +267,7 @@ impl RequestHandler for Dispatch {
     }
 
     fn record(&self, listed: &ListedSession, arrival: Arrival, frame: &Bytes) -> Option<Box<Recording>> {
-        // A token without a request header is a secret.
+        // A raw SASL token, which has no request header, is a secret and must not be traced.
         let is_token = listed.session.login().is_some_and(|login| login.expects_raw_token());
         if is_token { None } else { self.context.trace.record(arrival, frame) }
     }
@@ -346,7 +347,7 @@ impl Dispatch {
         };
         let begun =
             call.begin(frame, body.with_memory_limit(memory)).map_err(|error| match error.problem() {
-                DecodeProblem::MemoryLimit(_) if memory < MOST_MEMORY => BeginError::NeedsMemory,
+                DecodeProblem::MemoryLimit(_) if memory < MAX_DECODED_BYTES => BeginError::NeedsMemory,
                 _ => BeginError::Malformed(log_line(session, key, version, error)),
             });
         // A request that needs more memory is decoded again.

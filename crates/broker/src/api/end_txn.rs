@@ -21,7 +21,8 @@ use tokio::time::{Instant, sleep};
 /// has not found the coordinator since the crash, and then waits 45 s for its own old session to expire. This delay
 /// is well above the consumer's longest reconnect backoff, which is one second by default.
 const STREAMS_FENCING_DELAY: Duration = Duration::from_secs(2);
-/// How long a commit waits for a replica that can resolve its doubt (T-307). Replicas usually rejoin within a second.
+/// How long an in-doubt commit waits for a replica that can resolve it (T-307). Replicas usually rejoin within a
+/// second.
 const DOUBT_TIMEOUT: Duration = Duration::from_secs(10);
 const DOUBT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -58,7 +59,7 @@ pub(crate) async fn answer(
         result = Box::pin(repeat_while_in_doubt(ctx, end())).await?;
     }
     if result.is_ok() && !request.committed {
-        // The log has reported the end, and does not know its cause.
+        // The observer has already seen the abort in the log, but the log does not record its cause.
         let settings = ctx.host.settings();
         settings.observe(|observer| {
             observer.ended(settings.now().0, &request.transactional_id, Ending::Abort, &|_, _| {

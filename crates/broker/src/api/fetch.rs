@@ -33,7 +33,7 @@ use tokio::time::Instant;
 /// The most bytes of records in one response, except for a single batch that is larger (Kafka's default of the broker's
 /// `fetch.max.bytes`).
 const MAX_BYTES: i32 = 55 << 20;
-/// How long after a takeover a Fetch reports it. KafkaJS has found the new coordinator by itself after this time.
+/// For how long after a takeover a Fetch reports it. By then, KafkaJS has found the new coordinator on its own.
 const TAKEOVER_NOTICE_TIME: Duration = Duration::from_secs(30);
 
 pub(crate) async fn answer(
@@ -88,7 +88,7 @@ async fn respond(
     let session_id = session.as_ref().map_or(0, |session| session.id);
     let throttle_time_ms = meter.throttle(&rows);
     if throttle_time_ms > 0 {
-        // The session does not learn of these rows, so the next response shows what is new in them.
+        // These rows are not recorded in the fetch session, so the next response still includes their changes.
         drop((rows, charge));
         let empty = FetchResponse { session_id, throttle_time_ms, ..Default::default() };
         return Ok((empty, ctx.response_budget.charge(0).await));
@@ -117,7 +117,7 @@ struct FetchMeter<'a> {
 }
 
 impl FetchMeter<'_> {
-    /// The most bytes of one response: with a quota no more than it gives in all its windows.
+    /// The maximum response size. With a quota, it is capped at what the quota allows across all its windows.
     fn most_at_once(&self, max_bytes: i32) -> i32 {
         let quotas = self.ctx.host.settings().quotas();
         match quotas.most_at_once(QuotaKind::Fetch, self.client.client()) {
@@ -126,8 +126,8 @@ impl FetchMeter<'_> {
         }
     }
 
-    /// Counts the bytes of a response with these rows. If the client has to wait, it gets an empty response, nothing is
-    /// counted, and this is for how long, in milliseconds.
+    /// Charges these rows to the client's quota, and returns the throttle time in milliseconds. A throttled client gets
+    /// an empty response and is not charged.
     fn throttle(&self, rows: &[PartitionData]) -> i32 {
         let quotas = self.ctx.host.settings().quotas();
         if self.is_exempt || !quotas.limits_any(QuotaKind::Fetch) {
@@ -138,13 +138,13 @@ impl FetchMeter<'_> {
     }
 }
 
-/// The bytes of a row, up to a few.
+/// The approximate encoded size of a row.
 fn row_bytes(row: &PartitionData) -> usize {
     /// Index, error, three offsets, the preferred replica and the lengths.
-    const FIXED: usize = 40;
-    const OF_ABORTED: usize = 17;
+    const FIXED_BYTES: usize = 40;
+    const ABORTED_ENTRY_BYTES: usize = 17;
     let aborted = row.aborted_transactions.as_ref().map_or(0, Vec::len);
-    FIXED + OF_ABORTED * aborted + row.records.as_ref().map_or(0, Records::len)
+    FIXED_BYTES + ABORTED_ENTRY_BYTES * aborted + row.records.as_ref().map_or(0, Records::len)
 }
 
 /// Whether a follower fetches, not a consumer (S-305).
@@ -254,7 +254,7 @@ impl FetchAccess<'_> {
 
 /// The row of a partition. [`by_topic`] fills in its index.
 ///
-/// zstd batches go out at every version, as Apache Kafka 4.4 sends them: clients of Fetch 4 that can read them exist.
+/// As in Apache Kafka 4.4, zstd batches are returned at every version, because some Fetch v4 clients can read them.
 fn row(ctx: &Context, read: &PartitionRead, result: ReadResult, isolation: Isolation) -> PartitionData {
     match result {
         Ok(records) => filled(ctx, records, isolation),

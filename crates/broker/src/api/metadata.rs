@@ -63,7 +63,7 @@ pub(crate) fn authorize(
     let denied = take_denied(topics, |topic| {
         checks.allows_ref(topic.name.as_ref().unwrap_or(&Text::default()), topic.topic_id)
     });
-    // In version 0 an empty list means all topics, of which none is shown then.
+    // In version 0 an empty list means all topics, so if every topic was denied, the response's list must be cleared.
     let none_left = topics.is_empty();
     let denied: BTreeSet<_> = denied.into_iter().map(|topic| (topic.name, topic.topic_id)).collect();
     Verdict::without(denied.into_iter().collect(), move |response: &mut MetadataResponse, denied| {
@@ -121,8 +121,7 @@ pub(crate) async fn answer(
     Ok(response)
 }
 
-/// The live brokers. A client that would hang without them also gets the absent ones that it may remember as its
-/// coordinator.
+/// The live brokers, plus absent former coordinators for clients that would hang if those were not listed.
 fn named_brokers(
     ctx: &Context,
     session: &Session,
@@ -213,7 +212,7 @@ async fn by_name(
     if is_leader && may_create && creates && !missing.is_empty() {
         let missing = may_be_created(ctx, session, missing, &mut denied);
         errors = create(ctx, session, missing.clone()).await?;
-        // As in Kafka, the first request after the deletion of a topic creates it again and does not see it yet.
+        // As in Kafka, the first request after a topic is deleted recreates the topic but does not see it yet.
         let visible = missing.into_iter().filter(|name| !ctx.deleted_topics.remove(name)).collect();
         found.append(&mut look_up(ctx, visible).await?.0);
     }

@@ -91,7 +91,7 @@ async fn report(
 fn code(error: OffsetError, version: i16) -> ErrorCode {
     match error {
         OffsetError::Fenced(CommitFencing::UnknownGroup) if version >= 9 => ErrorCode::GROUP_ID_NOT_FOUND,
-        // A plain commit may have an empty group id and has no transaction, so no other refusal exists.
+        // A plain commit allows an empty group id and has no transaction, so no other error is possible.
         error => offset_code(error, version >= 10).unwrap_or(ErrorCode::UNKNOWN_SERVER_ERROR),
     }
 }

@@ -22,8 +22,8 @@ use ottla_wire::{ErrorCode, Text};
 use query::{Query, without};
 use std::collections::BTreeMap;
 
-/// Needs DESCRIBE on each group, and on each topic that the request names (S-312, S-313). Of all topics the answer
-/// shows those that the client may describe.
+/// Needs DESCRIBE on each group, and on each topic that the request names (S-312, S-313). A request for all topics
+/// returns only those that the client may describe.
 pub(crate) fn authorize(
     request: &mut OffsetFetchRequest,
     rights: &Rights<'_>,
@@ -61,7 +61,7 @@ pub(crate) fn authorize(
     }))
 }
 
-/// The same before version 8, where a request has one group.
+/// Authorizes a request older than version 8, which has a single group.
 fn authorize_the_only(
     request: &mut OffsetFetchRequest,
     rights: &Rights<'_>,
@@ -111,7 +111,7 @@ pub(crate) async fn answer(
     let groups = if version < 8 { vec![the_only(request)] } else { request.groups };
     let query = Query { require_stable, by_id: version >= 10 };
     let rights = ctx.rights(session);
-    // Of all topics, the client sees those that it may describe (S-312).
+    // A request for all topics returns only those that the client may describe (S-312).
     let is_visible = |topic: &str| rights.probes(Operation::Describe, Resource::Topic(topic));
     let is_of_consumer = matches!(&groups[..], [only] if only.topics.is_some());
     let groups = query.read(ctx, groups, is_visible).await?;
@@ -125,7 +125,7 @@ pub(crate) async fn answer(
     Ok(OffsetFetchResponse { topics: topics.collect(), ..Default::default() })
 }
 
-/// The group of a request before version 8, as version 8 has it.
+/// Converts the single group of an older request to the version 8 format.
 fn the_only(request: OffsetFetchRequest) -> OffsetFetchRequestGroup {
     let topics = request.topics.map(|topics| {
         let topics = topics.into_iter().map(|topic| OffsetFetchRequestTopics {

@@ -49,8 +49,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use validation::Validator;
 
-/// Needs WRITE on the transactional id of transactional batches, also if the request has no id, and WRITE on each topic
-/// (S-301, S-302).
+/// Needs WRITE on each topic. Transactional batches also need WRITE on the transactional id, even if the request omits
+/// the id (S-301, S-302).
 pub(crate) fn authorize(
     request: &mut ProduceRequest,
     rights: &Rights<'_>,
@@ -107,7 +107,7 @@ fn is_transactional(partition: &PartitionProduceData) -> bool {
     attributes(partition.records.as_ref()).is_some_and(|low| low & TRANSACTIONAL != 0)
 }
 
-/// Whether the sequence numbers of all batches let the leader recognize a repetition of the request.
+/// Whether all batches have sequence numbers, so that the leader can detect a retry of the request.
 pub(crate) fn is_idempotent(request: &ProduceRequest) -> bool {
     let has_producer_id = |partition: &PartitionProduceData| {
         let bytes = partition.records.as_ref().and_then(|records| records.chunks().first());
@@ -123,7 +123,8 @@ fn attributes(records: Option<&Records>) -> Option<u8> {
     records?.chunks().first()?.get(ATTRIBUTES_AT).copied()
 }
 
-/// Only the leader appends. A replica refuses invalid `acks` itself, because one such value marks its own requests.
+/// Only the leader appends. A replica rejects invalid `acks` itself, because it uses one such value to mark its own
+/// requests to the leader.
 pub(crate) fn on_replica(request: &ProduceRequest) -> OnReplica {
     match request.acks {
         0 => OnReplica::ForwardedOneWay,
@@ -203,7 +204,7 @@ async fn respond(
         polled
     });
     let SubmitOutcome { results, of_request, mute } = submitted.await?;
-    // The log has the batches that were compressed again.
+    // The log holds the recompressed batches at this point, so their memory charge can be released.
     work::release_charge();
     let mut results = results.into_iter();
     let mut parts = slots.into_iter().map(|slot| match slot {
@@ -262,13 +263,13 @@ enum Slot {
 struct SubmitOutcome {
     /// A result for each batch, in order.
     results: Vec<Result<AppendResult, BatchRefusal>>,
-    /// The refusal that also holds for the batches that a check refused (T-60).
+    /// A request-level error, which also applies to the batches that failed a check (T-60).
     of_request: Option<Rejection<ProduceError>>,
     /// For how many milliseconds the connection is muted.
     mute: i32,
 }
 
-/// What the checks need of a request.
+/// The parts of a request that the checks need.
 struct BatchChecks {
     version: i16,
     transactional_id: Option<String>,
@@ -281,7 +282,7 @@ struct BatchChecks {
 
 /// The longest name of a topic, in bytes.
 const MAX_NAME_BYTES: usize = 249;
-/// Bytes of a batch's log record in addition to the batch, at most.
+/// The maximum overhead of a batch's log record.
 const BATCH_OVERHEAD: u64 = 512;
 
 impl BatchChecks {
@@ -370,7 +371,8 @@ impl BatchChecks {
 
     fn topic_ref(&self, topic: &TopicProduceData) -> TopicRef {
         match self.version {
-            // Each batch has a copy of the name. A name that no topic can have is as unknown as the empty one.
+            // Each batch gets a copy of the name, so replace an overlong name with the empty one, which is equally
+            // unknown.
             ..=12 if topic.name.len() > MAX_NAME_BYTES => TopicRef::Name(String::new()),
             ..=12 => TopicRef::Name(String::from(&topic.name)),
             _ => TopicRef::Id(to_topic_id(topic.topic_id)),
@@ -440,7 +442,7 @@ impl BatchChecks {
         Ok(SubmitOutcome { results, of_request, mute })
     }
 
-    /// The refusal of the core with Kafka's error code (T-220).
+    /// Maps a rejection from the core to Kafka's error code (T-220).
     fn explain(&self, refused: Rejection<ProduceError>) -> BatchRefusal {
         BatchRefusal { reason: Some(Box::new(refused)), ..self.coded(refused.error) }
     }

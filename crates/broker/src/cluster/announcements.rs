@@ -1,8 +1,8 @@
 //! The connection over which a replica hears of the transactions that begin (T-306, T-307).
 //!
-//! The replica's first request recalls what it has heard so far. Each response brings new announcements, and the next
-//! request confirms them. A node has one such connection at a time, and none while it leads. So it never confirms
-//! anything to a deposed leader after it has told a new one what it knows.
+//! The replica's first request carries the announcements it has received so far. Each response brings new ones, and the
+//! next request confirms them. A node has one such connection at a time, and none while it is the leader. So once it
+//! has told a new leader what it knows, it never confirms anything to a deposed one.
 
 use crate::context::Context;
 use crate::host::Host;
@@ -56,7 +56,7 @@ impl Batch {
     }
 }
 
-/// What a node has heard as a replica. It lasts as long as the process, whatever roles the node takes.
+/// The announcements that a node has received as a replica. They are kept across role changes until the process exits.
 #[derive(Clone, Debug, Default)]
 pub struct HeardAnnouncements(Arc<Mutex<LastAnnouncements>>);
 
@@ -65,7 +65,7 @@ impl HeardAnnouncements {
         Batch::new(self.0.lock().iter().cloned())
     }
 
-    /// For a node that has become the leader.
+    /// Passes the announcements to this node's own host after it becomes the leader.
     pub(super) fn recall_to(&self, host: &Host) {
         self.all().recall_to(host);
     }

@@ -11,8 +11,8 @@
 //!        └──────── starts again ── yielding ◀──────────────────────────────┘ it has lost a store and its replicas
 //! ```
 //!
-//! A node yields only if another one is better off, or if it cannot find that out. So nodes that share a fault stay as
-//! they are. Each role has a machine of its own, and a node that stands by may also claim the log.
+//! A node yields only if another node is healthier, or if it cannot tell. So nodes that share a fault keep their roles.
+//! Each role gets a new state machine, and a node on standby may also claim the log.
 
 #[cfg(test)]
 mod tests;
@@ -28,11 +28,11 @@ const MAX_ISOLATION: Duration = Duration::from_secs(10);
 const GRACE: Duration = Duration::from_secs(4);
 /// How long a node must be worse off than another one before it yields. When an outage of the bucket ends, each node
 /// may first have to wait for a request to time out, which takes 5 s.
-const CONFIRMATION: Duration = Duration::from_secs(7);
-/// Nodes report every second, and a report says nothing after this long.
+const CONFIRMATION_TIME: Duration = Duration::from_secs(7);
+/// Nodes report every second, and a report is stale after this long.
 const REPORT_LIFETIME: Duration = Duration::from_secs(3);
-/// A replica that was last heard this long before a fault began has not left because of that fault.
-const SAME_CAUSE: Duration = Duration::from_secs(15);
+/// If a replica was last heard from this long before a fault began, that fault is not why it left.
+const SAME_CAUSE_WINDOW: Duration = Duration::from_secs(15);
 /// How much longer than others a node with a fault waits before it claims the log.
 const HANDICAP: Duration = Duration::from_secs(2);
 
@@ -67,9 +67,10 @@ pub(super) enum Event {
     },
     /// On the leader: the report of another node.
     Reported(Report),
-    /// On the leader: the largest number of nodes that reach each other and not the leader, by their notices.
+    /// On the leader: the size of the largest group of nodes that can reach each other but not the leader, according to
+    /// their notices.
     CutOffNodes(usize),
-    /// On a replica that starts: the fault for which the node has ended its last role.
+    /// On a starting replica: the fault that ended the node's previous role.
     Rejoined(FaultKind),
     /// On a replica: how far it has read the log.
     Followed {
@@ -84,7 +85,7 @@ pub(super) enum Event {
     /// On a replica: a new connection to the leader. An older version sends no report.
     Connected(Option<Report>),
     ConnectionFailed(String),
-    /// On a replica that is cut off: how many others it reaches that are cut off too.
+    /// On a cut-off replica: how many other cut-off nodes it can reach.
     ReachedOthers(usize),
 }
 
@@ -108,7 +109,7 @@ pub(super) struct Health {
     /// Since when reads of the bucket have not succeeded, and the last error.
     bucket_silent_since: Option<Duration>,
     bucket_error: Option<String>,
-    /// Since when the node has lacked the bucket while another one had it.
+    /// Since when this node has been unable to reach the bucket while another node could.
     worse_off_since: Option<Duration>,
     /// The last report of each other node, with its time. A replica has only that of the leader.
     reports: BTreeMap<String, (Duration, Report)>,
@@ -128,19 +129,20 @@ struct Leading {
 struct Following {
     position: u64,
     last_growth: Duration,
-    /// A new epoch counts like a session and a connection, because its leader deserves a new chance.
+    /// A new epoch resets both this and `last_connection`, to give the new leader a fresh chance.
     last_session: Duration,
     last_connection: Duration,
     session_fault: Option<NodeFault>,
     connection_error: Option<String>,
-    /// Unlike the times, it lasts into a new epoch: the resignation of a leader is when the handicap matters.
+    /// Unlike the timestamps, this carries over into a new epoch, because the handicap matters precisely when a leader
+    /// resigns.
     is_cut_off: bool,
     reached_others: usize,
     is_leader_in_minority: bool,
 }
 
 impl Health {
-    /// The times of a role count from zero.
+    /// Time starts at zero for each role.
     pub(super) fn new(leads: bool, epoch: u32, has_wal: bool) -> Health {
         Health {
             state: if leads { NodeState::Leading } else { NodeState::StandingBy },
@@ -171,7 +173,7 @@ impl Health {
                 self.leading.sessions = sessions;
             }
             Event::Reported(report) => {
-                self.reports.retain(|_, (time, _)| now < *time + 4 * SAME_CAUSE);
+                self.reports.retain(|_, (time, _)| now < *time + 4 * SAME_CAUSE_WINDOW);
                 self.reports.insert(report.address.clone(), (now, report));
             }
             Event::CutOffNodes(count) => self.leading.cut_off_nodes = count,
@@ -204,7 +206,7 @@ impl Health {
                 following.connection_error = None;
                 following.is_cut_off = false;
                 following.reached_others = 0;
-                // A leader that cannot write admits nobody. If only it has that fault, a replica takes over.
+                // A leader that cannot write admits no replicas. If it alone has that fault, a replica will take over.
                 if report.as_ref().is_some_and(|report| report.is_stalled) {
                     following.last_session = now;
                 }
@@ -233,7 +235,7 @@ impl Health {
     pub(super) fn decide(&mut self, now: Duration) -> Verdict {
         let is_worse_off = self.lacks_bucket(now) && self.peers(now).any(|peer| !peer.lacks_bucket);
         self.worse_off_since = is_worse_off.then(|| self.worse_off_since.unwrap_or(now));
-        // Without growth, the leader may just be gone, and then this node must not hesitate to take over.
+        // If the log is not growing, the leader may simply be gone, and this node must not delay its takeover.
         let Following { last_connection, last_growth, .. } = self.following;
         let posts_notices = now >= last_connection + GRACE && last_growth >= last_connection + GRACE / 2;
         self.following.is_cut_off |= posts_notices;
@@ -261,7 +263,8 @@ impl Health {
 
     fn leader_must_yield(&self, now: Duration) -> Option<NodeFault> {
         let Leading { stalled_since, sessions, cut_off_nodes } = self.leading;
-        // A node on a copy of the bucket has later epochs too, but then the lease holds.
+        // A node running on a copy of the bucket also reports later epochs, but in that case this node still holds its
+        // lease.
         if stalled_since.is_some() && self.reports.values().any(|(_, report)| report.epoch > self.epoch) {
             let reason = "another node has taken over, because this one could not write to the log";
             return Some(NodeFault::new(FaultKind::Deposed, reason));
@@ -278,24 +281,25 @@ impl Health {
         {
             return Some(fault);
         }
-        // With the bucket, the leader of a WAL learns of a successor from its claim, however long the WAL is away.
+        // With a WAL, a leader that can reach the bucket sees a successor's claim there, however long the WAL is down.
         let since = if self.has_wal { self.bucket_silent_since } else { stalled_since }?;
         self.has_lost_its_replicas(now, since).then(|| self.fault(now))?
     }
 
-    /// Whether replicas that may well be healthy have fallen silent together with a store, which was at `since`.
+    /// Whether possibly healthy replicas went silent at about the time that a store did, which was at `since`.
     fn has_lost_its_replicas(&self, now: Duration, since: Duration) -> bool {
         let mut reports = self.reports.values();
-        now >= since + CONFIRMATION
-            && reports.clone().all(|(time, _)| now >= *time + CONFIRMATION)
-            && reports.any(|(time, report)| *time + SAME_CAUSE >= since && !report.lacks_bucket)
+        now >= since + CONFIRMATION_TIME
+            && reports.clone().all(|(time, _)| now >= *time + CONFIRMATION_TIME)
+            && reports.any(|(time, report)| *time + SAME_CAUSE_WINDOW >= since && !report.lacks_bucket)
     }
 
     fn replica_must_yield(&self, now: Duration) -> Option<NodeFault> {
         if self.has_long_been_worse_off(now) {
             return self.bucket_fault(now);
         }
-        // If other nodes lack the leader too, it may hand over, and the clients have nowhere better to go meanwhile.
+        // If other nodes cannot reach the leader either, it may hand over, and until then clients have no better node
+        // to use.
         let expects_handover = self.following.reached_others > 0 || self.following.is_leader_in_minority;
         let patience = if expects_handover { 2 * MAX_ISOLATION } else { MAX_ISOLATION };
         self.leader_fault(now, patience)
@@ -348,7 +352,7 @@ impl Health {
     }
 
     fn has_long_been_worse_off(&self, now: Duration) -> bool {
-        self.worse_off_since.is_some_and(|since| now >= since + CONFIRMATION)
+        self.worse_off_since.is_some_and(|since| now >= since + CONFIRMATION_TIME)
     }
 
     /// The recent reports of the nodes that serve clients in this epoch.

@@ -50,7 +50,7 @@ pub(super) async fn serve(
         let report: JobReport = request.decode_private()?;
         let mut response = JobResponse::default();
         if !report.is_running {
-            // The replica is idle before the leader learns of the outcome, so that it can get the next job.
+            // Mark the replica as idle before reporting the outcome, so that it can get the next job.
             let next = workers.next_job();
             if let Some((sender, outcome)) = running.take().zip(report.outcome) {
                 drop(sender.send(outcome));

@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep};
 
 /// The longest time between two requests for a read index.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
-/// Forwarded connections are numbered from here in the trace, apart from those of the leader's own clients.
+/// Forwarded connections are numbered from here in the trace, to distinguish them from the leader's own clients.
 const FIRST_CONNECTION_NUMBER: u64 = 1 << 32;
 
 /// Where the leader accepts other nodes.
@@ -33,7 +33,7 @@ const FIRST_CONNECTION_NUMBER: u64 = 1 << 32;
 pub(super) struct NodeAcceptor {
     pub(super) socket: PeerListener,
     pub(super) monitor: Arc<Monitor>,
-    /// Those of the leader.
+    /// The leader's shared settings.
     pub(super) settings: SharedSettings,
 }
 
@@ -41,12 +41,12 @@ struct Leader {
     context: Arc<Context>,
     monitor: Arc<Monitor>,
     settings: SharedSettings,
-    /// The addresses of this node and of the replicas with a session. Commands that change a node are submitted with
-    /// this lock, or while the address is in the set, so that they have the order of the changes here.
+    /// The addresses of this node and of the replicas with a session. Commands that change a node are submitted under
+    /// this lock, or while its address is in the set, so that their order matches the changes to the set.
     sessions: Mutex<BTreeSet<NodeAddress>>,
     refusals: LogLimit,
-    /// A sender, because dropping the last one would wake the connections in a random order, which a simulation could
-    /// not repeat.
+    /// Holds a sender, because dropping the last one would wake the connections in random order and make simulations
+    /// nondeterministic.
     stop: watch::Sender<bool>,
 }
 
@@ -60,7 +60,8 @@ pub(super) async fn accept_nodes(
     let leader =
         Arc::new(Leader { context, monitor, settings, sessions, refusals: LogLimit::default(), stop });
     let mut connections = JoinSet::new();
-    // A further connection closes the oldest one that is not authenticated yet, so silent ones block no node.
+    // At the limit, a new connection evicts the oldest unauthenticated one, so silent connections cannot lock nodes
+    // out.
     let max_handshakes = reserved_files() / 2;
     let mut handshakes = VecDeque::<oneshot::Sender<()>>::new();
     connections.spawn(Arc::clone(&leader).expire_absent_replicas());

@@ -16,10 +16,10 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 const TICK: Duration = Duration::from_millis(250);
-/// The pause between two reads of the bucket that only show whether it works.
+/// The pause between reads that probe whether the bucket is available.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What the tasks of a node share for its health, during one role.
+/// The health state that a node's tasks share for the duration of one role.
 #[derive(Debug)]
 pub(super) struct Monitor {
     pub(super) host: Host,

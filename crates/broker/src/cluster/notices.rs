@@ -22,17 +22,18 @@ use tokio::time::{Instant, sleep, timeout};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Requests cost money, so both sides slow down when nothing has changed for this many intervals.
 const EAGER_INTERVALS: u32 = 30;
-/// The intervals between two notices of a node after that.
+/// The number of intervals between a node's notices once it has slowed down.
 const SLOW_POSTING: u32 = 4;
-/// The intervals between two listings of the leader after that, if enough nodes are absent to outnumber it, and if not.
+/// The number of intervals between the leader's listings once it has slowed down, if enough nodes are absent to
+/// outnumber it. With fewer absent nodes, `IDLE_LISTING` applies.
 const SLOW_LISTING: u32 = 10;
 const IDLE_LISTING: u32 = 60;
 /// A notice is current if the log had not passed its position this many intervals ago.
 const LIFETIME_INTERVALS: usize = 8;
 /// The leader removes a notice that it has known for this long. Its writer has probably crashed.
 const ABANDONED_AFTER: Duration = Duration::from_secs(60);
-/// The newest notices that are read from one listing.
-const MAX_READ: usize = 64;
+/// The maximum number of notices to read per listing, newest first.
+const MAX_NOTICES_READ: usize = 64;
 
 #[derive(Clone, PartialEq, Message)]
 struct Notice {
@@ -43,12 +44,12 @@ struct Notice {
     host: String,
     #[prost(uint32, tag = "3")]
     port: u32,
-    /// How many other nodes that are cut off have answered the writer.
+    /// How many other cut-off nodes have responded to the writer.
     #[prost(uint32, tag = "4")]
     reached_others: u32,
 }
 
-/// The positions of the log at the last intervals, which tell the age of a notice.
+/// The log position at each recent interval, used to determine the age of a notice.
 #[derive(Default)]
 struct RecentPositions(VecDeque<u64>);
 
@@ -61,10 +62,10 @@ impl RecentPositions {
     }
 }
 
-/// A name that no other node uses. `content` tells the notices of this node at one position apart.
+/// Returns an id that no other node uses. `content` distinguishes this node's notices at the same position.
 pub(super) fn new_id(monitor: &Monitor, position: u64, content: &[u8]) -> NoticeId {
     let NodeAddress { host, port } = &monitor.address;
-    // Its keys are fixed, so that a simulation can be repeated.
+    // The hasher's keys are fixed, so that simulations are deterministic.
     NoticeId {
         position,
         nonce: BuildHasherDefault::<DefaultHasher>::default().hash_one((host, port, content)),
@@ -75,7 +76,7 @@ pub(super) fn new_id(monitor: &Monitor, position: u64, content: &[u8]) -> Notice
 fn read_current(board: &Noticeboard, epoch: u32, oldest: u64) -> io::Result<(Vec<Notice>, Vec<NoticeId>)> {
     let all = board.list()?;
     let mut notices = Vec::new();
-    for id in all.iter().rev().take_while(|id| id.position >= oldest).take(MAX_READ) {
+    for id in all.iter().rev().take_while(|id| id.position >= oldest).take(MAX_NOTICES_READ) {
         let notice = board.read(*id)?.and_then(|content| Notice::decode(content).ok());
         notices.extend(notice.filter(|notice| notice.epoch == epoch));
     }
@@ -103,7 +104,7 @@ pub(super) async fn post_while_cut_off(monitor: &Arc<Monitor>) -> Infallible {
         let kept = if intervals > 0 { 2 } else { 0 };
         let outdated = Vec::from_iter(posted.drain(..posted.len().saturating_sub(kept)));
         if !outdated.is_empty() {
-            // The leader removes what remains after a failure.
+            // If this fails, the leader removes the notices later.
             let _ = monitor.ask_bucket(move |board| board.remove(&outdated)).await;
         }
     }
@@ -121,7 +122,7 @@ async fn post(monitor: &Arc<Monitor>, position: u64, oldest: u64) -> io::Result<
     monitor.ask_bucket(move |board| board.post(id, &content.into())).await.map(|()| id)
 }
 
-/// The number of other writers of these notices that answer, and are still cut off.
+/// Counts the other authors of these notices that respond and are still cut off.
 async fn count_reachable(monitor: &Arc<Monitor>, notices: Vec<Notice>) -> usize {
     let address =
         |notice: Notice| Some(NodeAddress { port: notice.port.try_into().ok()?, host: notice.host });
@@ -140,7 +141,7 @@ async fn count_reachable(monitor: &Arc<Monitor>, notices: Vec<Notice>) -> usize 
     answers.join_all().await.into_iter().filter(|has_answered| *has_answered).count()
 }
 
-/// On the leader: tells its health how many nodes could form a cluster without it.
+/// On the leader: reports to the health monitor how many nodes could form a cluster without it.
 pub(super) async fn read_notices(monitor: &Monitor) -> Infallible {
     let epoch = monitor.report().epoch;
     let mut positions = RecentPositions::default();
@@ -181,7 +182,7 @@ async fn remove_abandoned(
     let abandoned = known_since.iter().filter(|(_, since)| now >= **since + ABANDONED_AFTER);
     let abandoned = Vec::from_iter(abandoned.map(|(id, _)| *id));
     if !abandoned.is_empty() {
-        // After a failure, the next listing has them again.
+        // If this fails, they show up again in the next listing.
         let _ = monitor.ask_bucket(move |board| board.remove(&abandoned)).await;
     }
 }

@@ -35,7 +35,7 @@ const NEWS_WAIT: Duration = Duration::from_secs(1);
 /// A node that has had no session for this long tries less often.
 const EAGER_TIME: Duration = Duration::from_secs(4);
 
-/// The id of the node once it has joined, or the reason why it never may.
+/// The node's id once it has joined, or the reason why it can never join.
 pub(super) type Admission = Option<Result<i32, String>>;
 
 /// The error of a replica that falls behind, although it reaches the leader.
@@ -55,7 +55,7 @@ pub(super) struct Session<'a> {
 }
 
 impl Session<'_> {
-    /// Begins one session after the other, until it is dropped.
+    /// Starts a new session whenever the previous one ends, until the future is dropped.
     pub(super) async fn keep(&self) -> Infallible {
         let mut last_end = Instant::now();
         loop {
@@ -98,7 +98,8 @@ impl Session<'_> {
         let (news, indexes) =
             tokio::try_join!(requests::connect(key, leader), requests::connect(key, leader))?;
         let [mut news, mut indexes] = [news, indexes].map(NewsReader::new);
-        // A node that cannot keep up must not appear in Metadata. With a wait, the request needs no lease.
+        // A node that cannot keep up must not appear in Metadata. A nonzero wait lets the leader respond without a
+        // lease.
         follow_once(replica, monitor, &mut indexes, Duration::from_millis(1)).await?;
         let registered_at = self.register(&mut news.stream).await?;
         catch_up(replica, registered_at).await?;
@@ -162,7 +163,7 @@ impl Session<'_> {
     }
 }
 
-/// Keeps a connection open that needs a cluster level. The session does not depend on it.
+/// Keeps a connection open once the cluster has reached `level`. The session does not depend on this connection.
 async fn repeat<F: Future<Output = io::Result<Infallible>>>(
     worker: &Worker,
     level: i16,
@@ -197,7 +198,7 @@ async fn catch_up(replica: &Replica, end: LogPosition) -> io::Result<()> {
     in_time(reading).await.map_err(|_| io::Error::other(FallsBehind))
 }
 
-/// One request is in flight for all reads that wait (C-18).
+/// All waiting reads share a single in-flight request (C-18).
 async fn ask_for_read_indexes(
     replica: &Replica,
     monitor: &Monitor,

@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 pub(super) const PURPOSE: &str = "health";
 const INTERVAL: Duration = Duration::from_secs(1);
-/// A report that takes longer is abandoned for a new one, so that the end of a cut is noticed soon.
+/// A report that takes longer is abandoned and retried, so that the end of a network partition is noticed quickly.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// For how many intervals a new leader tries to reach its predecessor.
 const ANNOUNCEMENTS: usize = 20;
@@ -74,7 +74,7 @@ impl From<ReportMessage> for Report {
     }
 }
 
-/// Sends this node's report to another node, and returns that of the other one. None if it is of an older version.
+/// Exchanges reports with another node. Returns `None` if that node runs an older version.
 pub(super) async fn exchange(monitor: &Monitor, address: &NodeAddress) -> io::Result<Option<Report>> {
     let exchange = async {
         let mut stream = requests::connect(&monitor.key, address).await?;
@@ -126,7 +126,7 @@ pub(super) async fn report_to_leader(monitor: &Monitor, nodes: &LiveNodes) -> In
     }
 }
 
-/// Tells the previous leader that this node has taken over. Without the bucket, it has no other way to learn that.
+/// Tells the previous leader that this node has taken over. If it cannot reach the bucket, it has no other way to know.
 pub(super) async fn announce_takeover(monitor: &Monitor, predecessor: &NodeAddress) {
     for _ in 0..ANNOUNCEMENTS {
         match exchange(monitor, predecessor).await {

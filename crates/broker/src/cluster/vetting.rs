@@ -16,7 +16,8 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 pub(super) const PURPOSE: &str = "vetting";
-/// How long the leader looks for the notice. One that has lost the bucket must still admit a possible successor.
+/// How long the leader looks for the notice. A leader that cannot reach the bucket must still admit a possible
+/// successor.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// The content of the notice. It decodes as a notice about epoch 0, which has no leader.
 const PROOF: Bytes = Bytes::from_static(&[8, 0]);
@@ -60,22 +61,22 @@ pub(super) async fn find_misfit(
     let lacks_notice = response.as_ref().is_some_and(|response| response.lacks_notice);
     let is_other_bucket = monitor.ask_bucket(move |board| {
         let is_other_bucket = lacks_notice && board.read(id)?.is_some();
-        // The leader removes what remains after a failure.
+        // If this fails, the leader removes the notice later.
         let _ = board.remove(&[id]);
         Ok(is_other_bucket)
     });
     match (is_other_bucket.await?, lacks_notice) {
         // Such a node could take over the WAL, and then none of the others would find its objects.
         (true, _) if monitor.has_wal() => Ok(Some(OTHER_BUCKET.to_owned())),
-        // Without a WAL the copy is a cluster of its own, and this node will soon lead it.
+        // Without a WAL, a copy of the bucket is a separate cluster, and this node will soon be its leader.
         (true, _) => Err(io::Error::other(OTHER_BUCKET)),
         (false, true) => Err(io::Error::other("the bucket has not stored a notice")),
         (false, false) => Ok(response.and_then(|response| compare_protections(monitor, settings, &response))),
     }
 }
 
-/// The shared settings take an explicit default and an omitted key for the same, but a stored value replaces only the
-/// omitted one.
+/// The shared settings treat an explicit default and an omitted key as equal. They can still differ in effect, because
+/// a stored value only replaces an omitted key.
 fn compare_protections(monitor: &Monitor, settings: &Settings, leader: &VettingResponse) -> Option<String> {
     let [key, own, of_leader] = settings.weaker_protection(&leader.protections)?;
     let version = settings.cluster_settings_version;

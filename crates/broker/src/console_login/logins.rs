@@ -54,7 +54,7 @@ impl Credentials {
 pub struct Channel {
     /// Through the console's own TLS.
     pub has_tls: bool,
-    /// From a program on this machine that is no proxy.
+    /// From a program on this machine, other than a proxy.
     pub is_local: bool,
 }
 
@@ -90,8 +90,8 @@ impl ConsoleLogin {
 pub struct ConsoleLogins {
     methods: Vec<LoginMethod>,
     hashing: Arc<Semaphore>,
-    /// The logins of one address take turns, and a failure holds its turn during the delay. So one address can neither
-    /// guess quickly nor keep the threads from the others.
+    /// Logins from one address run one at a time, and a failed login blocks its queue for the failure delay. So a
+    /// single address can neither guess quickly nor monopolize the hashing threads.
     queues: [Arc<Mutex<()>>; QUEUES],
     hasher: RandomState,
 }
@@ -101,8 +101,8 @@ pub struct ConsoleLogins {
 struct LoginMethod {
     served: ServedListener,
     mechanism: SaslMechanism,
-    /// Those of the listener, with this mechanism only. A revocation ends a login, and `connections.max.reauth.ms` does
-    /// not.
+    /// The listener's options, restricted to this mechanism. Revocation ends a login, but `connections.max.reauth.ms`
+    /// does not.
     options: Arc<LoginOptions>,
     /// The listener wants a client certificate too.
     needs_tls: bool,
@@ -117,7 +117,7 @@ impl ConsoleLogins {
         for served in &settings.listeners {
             let Some(options) = &served.listener.login else { continue };
             let needs_tls = settings.requires_certificate(served);
-            // Only the listener that lends the console its TLS can check such a certificate.
+            // Only the listener whose TLS configuration the console uses can verify such a certificate.
             if needs_tls && settings.tls_listener().is_none_or(|lender| lender.name() != served.name()) {
                 continue;
             }
@@ -151,7 +151,7 @@ impl ConsoleLogins {
         self.methods.iter().any(|method| method.mechanism == SaslMechanism::OauthBearer)
     }
 
-    /// Checks the credentials of a client, and audits the result. None if they are wrong, after the delay of failures.
+    /// Checks a client's credentials and audits the result. If they are wrong, returns `None` after the failure delay.
     /// An unknown user takes as long as a wrong password (S-134).
     pub async fn log_in(
         &self,
@@ -170,7 +170,7 @@ impl ConsoleLogins {
         let turn = Arc::clone(queue).lock_owned().await;
         let thread = Arc::clone(&self.hashing).acquire_owned().await.ok()?;
         let client = client.clone();
-        // A task of its own, so that a client that disconnects neither frees its turn nor escapes the audit.
+        // Spawn a task, so that a client cannot release its queue early or avoid the audit log by disconnecting.
         let attempt = tokio::spawn(async move {
             let login = spawn_blocking(move || try_all(&methods, &client, &credentials)).await.ok().flatten();
             drop(thread);
@@ -213,7 +213,7 @@ impl LoginMethod {
     fn attempt(&self, ctx: &Context, credentials: &Credentials) -> Result<ConsoleLogin, String> {
         let user = credentials.user.as_deref().unwrap_or_default();
         let secret = &credentials.secret;
-        // It is read first, so that a password that changes during the exchange ends the login.
+        // Read the digest first, so that a password change during the exchange invalidates the login.
         let plain = (self.mechanism == SaslMechanism::Plain)
             .then(|| (user.to_owned(), self.options.plain_users.digest_of(user)));
         let login = Login::new(Arc::clone(&self.options), Arc::new(FrameBounds::of_requests()));
@@ -234,7 +234,7 @@ impl LoginMethod {
     }
 }
 
-/// Gives the login a message of the client. Returns the answer, or the reason of a failure.
+/// Passes a client message to the login. Returns the response, or the reason for the failure.
 fn send(ctx: &Context, login: &Login, message: Vec<u8>) -> Result<Vec<u8>, String> {
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let context = TokenContext {

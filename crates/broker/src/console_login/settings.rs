@@ -19,7 +19,7 @@ pub struct ConsoleSettings {
     pub host_names: Vec<String>,
     /// `ottla.http.path.prefix`: empty, or a path that begins with a slash and does not end with one.
     pub path_prefix: String,
-    /// No listener of the broker has SASL or names clients by their certificates.
+    /// No listener uses SASL or identifies clients by their certificates.
     pub has_only_anonymous_clients: bool,
     /// The listeners of `ottla.http.login.listeners`.
     pub(super) listeners: Vec<ServedListener>,
@@ -59,13 +59,13 @@ impl ConsoleSettings {
         chosen(settings, listeners).map(drop)
     }
 
-    /// Whether a client certificate is a login.
+    /// Whether users can log in with a client certificate.
     pub fn accepts_certificates(&self) -> bool {
         self.listeners.iter().any(|served| self.names_clients_by_certificate(served))
     }
 
-    /// The listener that lends the console its keystore and truststore: the first whose certificates name clients, else
-    /// the first with TLS.
+    /// The listener whose keystore and truststore the console uses: the first one that identifies clients by
+    /// certificate, or else the first one with TLS.
     pub(super) fn tls_listener(&self) -> Option<&ServedListener> {
         let naming = self.listeners.iter().find(|served| self.names_clients_by_certificate(served));
         naming.or_else(|| self.listeners.iter().find(|served| served.protocol().has_tls()))
@@ -110,7 +110,7 @@ fn chosen(settings: &Settings, listeners: &[ServedListener]) -> Result<Vec<Serve
     names.iter().map(find).collect()
 }
 
-/// It becomes part of pages and headers, so it has only characters that need no escape there.
+/// The prefix is inserted into pages and headers, so it may only contain characters that need no escaping there.
 fn path_prefix(settings: &Settings) -> Result<String, String> {
     const KEY: &str = "ottla.http.path.prefix";
     let given = settings.value(KEY).unwrap_or_default();

@@ -50,8 +50,8 @@ fn without_context(subject: &str) -> &str {
     names::split(subject).1
 }
 
-/// The topic in a name that TopicNameStrategy or TopicRecordNameStrategy has made. The name of a record has no hyphen,
-/// and its last part begins with a capital.
+/// Extracts the topic from a subject named by `TopicNameStrategy` or `TopicRecordNameStrategy`. A record name has no
+/// hyphen, and its last component starts with a capital letter.
 fn topic_of(name: &str) -> Option<&str> {
     let (topic, suffix) = name.rsplit_once('-').filter(|(topic, _)| !topic.is_empty())?;
     let is_record = suffix.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._".contains(&byte))
@@ -71,14 +71,14 @@ impl LocalUser {
         right.is_free(subject) || self.allows(operation, resource)
     }
 
-    /// The same, for a check that filters a list or hides a button.
+    /// Like `allows_subject`, for a check that only filters a list or hides a button.
     pub fn probes_subject(&self, right: SubjectRight, subject: &str) -> bool {
         let (operation, resource) = right.acl(subject);
         right.is_free(subject) || self.probes(operation, resource)
     }
 
-    /// Whether the user may read those versions of a subject that its own schemas refer to: the subject belongs to no
-    /// topic, and no ACL denies it.
+    /// Whether the user may read the versions of a subject that the user's own schemas reference. That is allowed if
+    /// the subject belongs to no topic and no ACL denies it.
     pub fn reads_through_references(&self, subject: &str) -> bool {
         let name = without_context(subject);
         let access = Access {

@@ -43,7 +43,7 @@ impl ConsoleTls {
         })
     }
 
-    /// Makes the handshake on a thread of its own (S-31). Returns the stream, and the name of the client by its
+    /// Performs the handshake on a dedicated thread (S-31). Returns the stream and the client's name from its
     /// certificate.
     ///
     /// # Errors

@@ -25,7 +25,7 @@ pub struct LocalUser {
 impl LocalUser {
     /// `User:ANONYMOUS` at this address.
     pub fn anonymous(ctx: &Arc<Context>, address: SocketAddr) -> LocalUser {
-        // The leader serves the clients of a replica only under the name of one of its own listeners.
+        // The leader only serves a forwarded client whose listener name matches one of its own listeners.
         let name = match ctx.listeners.first().filter(|_| ctx.is_replica()) {
             Some(first) => first.listener.name.clone(),
             None => Text::from_static(CONSOLE_LISTENER),
@@ -51,7 +51,7 @@ impl LocalUser {
         self.ctx.rights(&self.session).allows(operation, resource)
     }
 
-    /// The same, for a check that filters a list or hides a button.
+    /// Like `allows`, for a check that only filters a list or hides a button.
     pub fn probes(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.ctx.rights(&self.session).probes(operation, resource)
     }
@@ -61,7 +61,7 @@ impl LocalUser {
         self.ctx.rights(&self.session).allows_on_any_topic(operation)
     }
 
-    /// The user, for the notes of its destructive changes.
+    /// The user, as recorded in the notes about destructive changes.
     pub fn author(&self) -> Author {
         self.session.author()
     }

@@ -22,11 +22,11 @@ const LEADER_WAIT: Duration = Duration::from_secs(2);
 /// What the broker has noticed about applications.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Diagnosis {
-    /// Warnings first, and the latest first.
+    /// Sorted with warnings first, then newest first.
     pub findings: Vec<Finding>,
     /// The recent transactions of the id that was asked for, newest first.
     pub transactions: Vec<TransactionStory>,
-    /// None if the leader runs a version that does not count.
+    /// `None` if the leader runs a version that does not track coverage.
     #[serde(default)]
     pub checked: Option<Coverage>,
 }
@@ -64,7 +64,7 @@ impl Context {
         {
             let host = self.host.clone();
             let route = Arc::clone(route);
-            // After a failure, the next occurrence or the next reader of this node's findings sends them.
+            // If this fails, the findings are sent when one recurs or when they are next read on this node.
             tokio::spawn(async move { ask_leader(&host, &route, None).await });
         }
     }

@@ -19,7 +19,7 @@ pub(crate) enum Role {
     Leader(Option<Arc<Uploads>>),
     /// The node follows the log of a cluster.
     Replica(Arc<LeaderRoute>),
-    /// The node has led, and is about to exit. It only tells clients that it is not their coordinator.
+    /// The node was the leader and is about to exit. It only tells clients that it is not their coordinator.
     Resigned,
 }
 
@@ -67,7 +67,7 @@ impl Context {
                 && self.host.settings().nodes().borrow().iter().any(|node| node.id == id)
     }
 
-    /// Whether an assignment of replicas names live nodes, and each of them once.
+    /// Whether a replica assignment lists only live nodes, without duplicates.
     pub(crate) fn is_assignment(&self, ids: &[i32]) -> bool {
         let is_valid = |(position, id): (usize, &i32)| self.has_node(*id) && !ids[..position].contains(id);
         !ids.is_empty() && ids.iter().enumerate().all(is_valid)

@@ -18,12 +18,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// A session that was not used for this long may be evicted for another.
-const IDLE: Duration = Duration::from_secs(120);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 /// While the table is full, it is searched for idle sessions this often.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(1);
 /// The partitions that a session may have on average, which bounds the memory.
 const PARTITIONS_PER_SLOT: usize = 30;
-/// However few the slots are, their sessions may have this many partitions together.
+/// The total number of partitions that sessions may always hold, however few slots there are.
 const MIN_PARTITIONS: usize = 30_000;
 
 const INITIAL_EPOCH: i32 = 0;
@@ -43,7 +43,7 @@ pub(crate) struct FetchTargets {
 #[derive(Debug)]
 pub(crate) struct SessionRef {
     pub(crate) id: i32,
-    /// Whether the response shows only partitions with news.
+    /// Whether the response includes only partitions that have changed.
     incremental: bool,
 }
 
@@ -145,7 +145,7 @@ impl FetchSessions {
         Ok(FetchTargets { reads, session: Some(SessionRef { id, incremental: true }), is_refused: false })
     }
 
-    /// Notes what the response shows. Replaces the rows that an incremental response leaves out by none.
+    /// Records the response's rows in the session. Returns `None` for each row that an incremental response omits.
     pub(crate) fn finish(
         &self,
         session_ref: &SessionRef,
@@ -202,14 +202,14 @@ impl Table {
         self.sessions.len() < self.slots && self.partitions + partitions <= self.max_partitions
     }
 
-    /// Removes the sessions that have been unused for [`IDLE`].
+    /// Removes the sessions that have been unused for [`IDLE_TIMEOUT`].
     fn evict_idle(&mut self) {
         let now = Instant::now();
         if self.last_eviction.is_some_and(|last| now - last < EVICTION_INTERVAL) {
             return;
         }
         self.last_eviction = Some(now);
-        self.sessions.retain(|_, session| now - session.used < IDLE);
+        self.sessions.retain(|_, session| now - session.used < IDLE_TIMEOUT);
         self.partitions = self.sessions.values().map(|session| session.order.len()).sum();
     }
 

@@ -19,8 +19,8 @@
 //!
 //! After [`MAX_READ_TIME`] the results have what was read by then, if that is at least one batch.
 //!
-//! A plan may rest on state that is not durable yet only in one case: an error, such as a deleted topic. The read then
-//! waits until the log is durable before it reports the error. Records below the high watermark are durable.
+//! A plan can depend on state that is not yet durable in only one case: an error, such as a deleted topic. The read
+//! then waits for the log to become durable before reporting the error. Records below the high watermark are durable.
 
 mod backlog;
 mod pacing;
@@ -51,15 +51,16 @@ const LOGGER: &str = "ottla_broker::reading";
 /// How long a read waits for the response budget. After that it returns no records, so that requests do not accumulate
 /// behind clients that do not read their responses; the client fetches again.
 const MAX_BUDGET_WAIT: Duration = Duration::from_secs(1);
-/// How long a read continues to add records. Small batches in many objects of a bucket can take longer than a client
-/// waits, and it would then ask for the same ones again. Kafka's `remote.fetch.max.wait.ms` has the same default.
+/// How long a read keeps adding records. Reading small batches from many objects in a bucket can exceed the client's
+/// timeout, and the client would then request the same batches again. Kafka's `remote.fetch.max.wait.ms` has the same
+/// default.
 const MAX_READ_TIME: Duration = Duration::from_millis(500);
 /// Bytes of a partition in a response without its records, roughly.
 const PARTITION_OVERHEAD: u64 = 64;
-/// The most partitions that are planned in one hold of the lock.
+/// The maximum number of partitions to plan per lock acquisition.
 const PIECE_PARTITIONS: usize = 4096;
 
-/// What a read takes from: the state machine, the log, and the memory budget of responses.
+/// The resources that a read uses: the state machine, the log and the response memory budget.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecordReader<'a> {
     pub(crate) host: &'a Host,
@@ -87,7 +88,7 @@ pub(crate) struct PartitionRecords {
 }
 
 impl PartitionRecords {
-    /// Whether a batch belongs to an aborted transaction. Only a read of committed records knows any.
+    /// Whether a batch belongs to an aborted transaction. Always false unless the read was `read_committed`.
     pub(crate) fn is_aborted(&self, batch: &Batch) -> bool {
         let header = batch.header();
         header.is_transactional()
@@ -135,7 +136,8 @@ impl RecordReader<'_> {
                 let served = reads.iter().zip(&plans.partitions).filter(|(read, _)| !read.is_redirected);
                 replica.served.note_fetch(served.filter_map(|(_, plan)| Some(plan.as_ref().ok()?.0)));
             }
-            // A topic of that name was deleted and created again: what the read waited for has ended.
+            // If a topic was deleted and recreated under the same name, the partitions that the read waited for are
+            // gone.
             let changed = waited_for.as_ref().is_some_and(|before| *before != partitions);
             let watch = match watch.filter(|_| !changed) {
                 Some(watch) => {
@@ -197,7 +199,8 @@ impl RecordReader<'_> {
         Ok((plans, watch))
     }
 
-    /// As [`RecordReader::plan`], in several holds of the lock. Each piece is watched from the moment of its plans on.
+    /// Like [`RecordReader::plan`], but releases the lock between pieces. Each piece is watched as soon as it is
+    /// planned.
     async fn plan_in_pieces(
         &self,
         reads: &Arc<Vec<PartitionRead>>,
@@ -324,7 +327,7 @@ fn plan_all(
 }
 
 fn records(at: TopicPartition, mut plan: ReadPlan, stored: StoredBatches) -> PartitionRecords {
-    // Transactions behind the last batch that was read do not concern this response (T-205).
+    // Transactions that start after the last batch read do not belong in this response (T-205).
     plan.trim_aborted(stored.last.unwrap_or(Offset::NONE));
     let StoredBatches { chunks, bytes, offsets, .. } = stored;
     PartitionRecords { at, plan, chunks, bytes, offsets, is_postponed: false }

@@ -16,11 +16,11 @@ use ottla_store::stalls::{self, StallTimer};
 use ottla_types::Millis;
 use std::time::Duration;
 
-/// Bytes of a group in addition to its records, rounded up.
-const BESIDE_GROUP: u64 = 8192;
+/// The overhead of a log group beyond its records, rounded up.
+const GROUP_OVERHEAD_BYTES: u64 = 8192;
 
 impl Machine {
-    /// Puts a Produce to the core, lets it wait for room in the tail, or refuses it.
+    /// Submits a Produce to the core, queues it until the tail has room, or rejects it.
     pub(super) fn produce(&mut self, now: Millis, submission: Box<ProduceSubmission>) {
         let waiter = Waiter { growth: tail_growth(&submission.produce), submission };
         if self.waiting.is_empty() && self.has_room(waiter.growth) {
@@ -30,12 +30,13 @@ impl Machine {
         } else {
             self.metrics.waited.add(1);
             self.full_tail.get_or_insert_with(|| StallTimer::start("produce: the tail is full"));
-            // What is too much for the queue is refused: the client tries again.
+            // Requests that overflow the queue are rejected, and their clients retry.
             self.waiting.push(waiter).into_iter().for_each(|waiter| self.refuse(now, waiter));
         }
     }
 
-    /// Admits the requests that waited, as far as there is room now. No request waits for a rewriter that fails.
+    /// Admits as many queued requests as there is room for. If flushing is stuck, the rest are rejected instead of
+    /// waiting.
     pub(super) fn admit(&mut self, now: Millis) {
         while !self.failed {
             let tail = self.tail();
@@ -174,8 +175,8 @@ impl Machine {
     }
 }
 
-/// The most that it takes of the log: a record that does not fit into the rest of a segment leaves that rest empty.
+/// The worst-case log space for `growth`. A record that does not fit in the rest of a segment leaves that space unused.
 fn in_log(growth: Tail) -> Tail {
-    let bytes = growth.bytes.saturating_mul(2).saturating_add(BESIDE_GROUP);
+    let bytes = growth.bytes.saturating_mul(2).saturating_add(GROUP_OVERHEAD_BYTES);
     Tail { bytes, ..growth }
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 /// Reads the wall clock: the time since the Unix epoch.
 type WallClock = Box<dyn Fn() -> Duration + Send + Sync>;
 
-/// The time that a test has skipped: both clocks of a host are ahead by it. Clones share it.
+/// The time that a test has skipped, which is added to both of a host's clocks. Clones share the value.
 #[derive(Clone, Debug, Default)]
 pub struct SkippedTime(Arc<AtomicU64>);
 
@@ -44,8 +44,8 @@ impl Clock {
         Clock { skipped, ..Clock::with_wall(Box::new(wall)) }
     }
 
-    /// Lets steady time begin with the store's time if the wall clock is too far ahead of that. Otherwise the open
-    /// transactions of the previous leader would look older than they are, and time out.
+    /// Starts steady time at the object store's time if the wall clock is too far ahead of it. Otherwise the previous
+    /// leader's open transactions would look older than they are, and time out.
     pub(super) fn not_ahead_of_store(self, skew: Option<ClockSkew>) -> Clock {
         let lead = skew.filter(|skew| skew.is_excessive()).and_then(|skew| u64::try_from(skew.millis).ok());
         Clock { epoch: self.epoch.saturating_sub(Duration::from_millis(lead.unwrap_or(0))), ..self }
@@ -55,8 +55,8 @@ impl Clock {
         Clock { started: Instant::now(), epoch: wall(), wall, skipped: SkippedTime::default() }
     }
 
-    /// Steady time: milliseconds since the Unix epoch by the wall clock at the start, which never go back while the
-    /// process runs.
+    /// Steady time, in milliseconds since the Unix epoch. It is based on the wall clock at startup, and never goes
+    /// backwards while the process runs.
     pub(super) fn now(&self) -> Millis {
         millis(self.epoch + self.started.elapsed() + self.skipped.get())
     }
@@ -73,7 +73,8 @@ impl Clock {
 pub(super) struct ConfirmedOffset(Millis);
 
 impl ConfirmedOffset {
-    /// The offset to use in place of [`Clock::wall_offset`]. `skew` is none without a store that shows its time.
+    /// The offset to use in place of [`Clock::wall_offset`]. `skew` returns `None` unless an object store reports its
+    /// time.
     #[inline]
     pub(super) fn choose(&mut self, offset: Millis, skew: impl FnOnce() -> Option<ClockSkew>) -> Millis {
         if !(ClockSkew { millis: offset.since(self.0).0 }).is_excessive() {

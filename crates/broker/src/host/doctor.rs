@@ -1,7 +1,7 @@
 //! Runs the rules that find mistakes of applications, and keeps their findings.
 //!
-//! The APIs report requests to it. The end of a transaction comes from the log instead, because no request causes a
-//! timeout, and because the state machine then knows where the committed offsets lie.
+//! The API handlers report requests to the doctor. Transaction ends come from the log instead, because a timeout
+//! involves no request, and because at that point the state machine knows where the committed offsets are.
 
 use super::live_access::LiveAccess;
 use crate::observe::log_limit::LogLimit;
@@ -20,16 +20,16 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed};
 use std::time::Instant;
 
 const LOGGER: &str = "ottla::doctor";
-/// An offset with more than this many after it is not at the last record, even if markers follow that.
+/// An offset further than this from the end is not treated as the last record, even allowing for trailing markers.
 const MAX_TRAILING_OFFSETS: i64 = 16;
 /// How often a replica reports a finding that keeps occurring.
 const REPORT_INTERVAL: Millis = Millis(10_000);
 
-/// The observer and the findings of one node. Its lock is taken inside that of the state machine, never around it.
+/// One node's observer and findings. Its lock may be taken while holding the state machine's, but never the reverse.
 #[derive(Debug, Default)]
 pub(crate) struct Doctor {
     state: Mutex<DoctorState>,
-    /// [`Observer::has_inputs`], for readers that need no lock until then.
+    /// A copy of [`Observer::has_inputs`], so that callers can skip the lock while it is false.
     has_inputs: AtomicBool,
     /// When a replica may next send its findings to the leader, in wall time.
     next_report: AtomicI64,
@@ -46,7 +46,7 @@ pub(crate) fn partition(topic: TopicId, index: i32) -> Partition {
     Partition { topic: TopicKey(u128::from_ne_bytes(topic.0)), index }
 }
 
-/// It is not next to its caller, because the reference lists every code that the modules of an API name.
+/// Defined here and not next to its caller, because the reference lists every error code that an API's modules mention.
 pub(crate) fn is_outdated_epoch(code: ErrorCode) -> bool {
     code == ErrorCode::PRODUCER_FENCED || code == ErrorCode::INVALID_PRODUCER_EPOCH
 }
@@ -119,14 +119,14 @@ impl Doctor {
 
     pub(super) fn configure(&self, shard: &Shard) {
         let list = shard.catalog().settings().value("ottla.findings.silence").unwrap_or_default();
-        // The configuration was checked when it was given, though perhaps by a later version with more codes.
+        // The value was validated when it was set, but possibly by a newer version that knows more codes.
         match Silences::parse(&list) {
             Ok(silences) => self.state.lock().findings.silence(silences),
             Err(why) => tracing::warn!(target: LOGGER, "ottla.findings.silence is ignored: {why}"),
         }
     }
 
-    /// The current findings, with those that another node has sent. A finding ends with its topic.
+    /// Merges in another node's findings and returns the current ones, except those whose topic no longer exists.
     pub(crate) fn findings(
         &self,
         now: Millis,
@@ -174,7 +174,7 @@ fn topic_name(access: &LiveAccess, key: TopicKey) -> Option<Arc<str>> {
     access.topic_name(topic_id(key))
 }
 
-/// Only the tail knows its batches one by one. It has the last record unless the partition has been quiet for long.
+/// Only the tail tracks individual batches. It holds the last record unless the partition has long been idle.
 pub(crate) fn input_position(shard: &Shard, at: Partition, offset: Offset) -> InputPosition {
     let at = TopicPartition { topic: topic_id(at.topic), partition: at.index };
     let Some(partition) = shard.partitions().get(at) else { return InputPosition::Behind };

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
-/// A host that its caller runs.
+/// A host that is driven by its caller.
 pub struct DrivenHost {
     machine: Machine,
     host: Host,
@@ -35,7 +35,7 @@ impl std::fmt::Debug for DrivenHost {
     }
 }
 
-/// Replays the log, at the time `now`. [`Options::threads`] is taken for false.
+/// Replays the log at time `now`. [`Options::threads`] is treated as false.
 ///
 /// # Errors
 /// The log cannot be opened.
@@ -83,7 +83,7 @@ impl DrivenHost {
         Ok(read_plan(&self.reader(), plan).await?.chunks)
     }
 
-    /// Notified when there is a command: time for [`Driven::turn`].
+    /// Notified when a command arrives and [`DrivenHost::turn`] should be called.
     pub fn wake(&self) -> &Arc<Notify> {
         &self.wake
     }
@@ -93,7 +93,7 @@ impl DrivenHost {
         &self.recovered
     }
 
-    /// Why the log failed, if it did: the process would end.
+    /// Why the log failed, if it did. A real process would exit.
     pub fn failure(&self) -> Option<String> {
         self.failure.borrow().clone()
     }
@@ -103,34 +103,34 @@ impl DrivenHost {
         &self.machine.shard
     }
 
-    /// The end of the log as appended, and as durable.
+    /// The log's appended end and its durable end.
     pub fn ends(&self) -> (LogPosition, LogPosition) {
         (self.machine.log.end(), self.machine.log.durable())
     }
 
-    /// Sets how far the wall clock is ahead of the time that turns are given.
+    /// Sets how far the wall clock is ahead of the time passed to each turn.
     pub fn set_wall_offset(&mut self, now: Millis, offset: Millis) {
         self.machine.set_wall_offset(now, offset);
     }
 
-    /// Handles the commands that are there, and what is due at `now`. False when the host has ended.
+    /// Handles queued commands and any work that is due at `now`. Returns false once the host has stopped.
     pub fn turn(&mut self, now: Millis) -> bool {
         self.machine.run_at(now)
     }
 
-    /// How long nothing needs to be done unless [`Driven::wake`] says so.
+    /// How long the caller may sleep unless [`DrivenHost::wake`] is notified.
     pub fn patience(&mut self, now: Millis) -> Duration {
         self.machine.idle_time(now)
     }
 
-    /// Whether [`Driven::write`] has something to do.
+    /// Whether [`DrivenHost::write`] has something to do.
     pub fn has_work(&self) -> bool {
         let (end, durable) = self.ends();
         end > durable || self.machine.housekeeping.has_work() || !self.jobs().is_empty()
     }
 
-    /// Writes the pieces of a snapshot that are ready, then the log, then runs. In a process with threads the
-    /// snapshot's thread may be that much faster than the log's. The next turn is notified of it.
+    /// Writes the pending snapshot pieces, then the log, then runs. With real threads, the snapshot writer can get this
+    /// far ahead of the log writer. The next turn sees the results.
     pub fn write(&mut self) {
         self.write_snapshot();
         self.write_log();
@@ -153,13 +153,13 @@ impl DrivenHost {
         self.machine.log.kick();
     }
 
-    /// Lets the log write and sync one group. The next turn is notified of it, also when other groups wait behind it.
+    /// Writes and syncs one group. The next turn sees the result, even if more groups are queued behind it.
     pub fn write_group(&mut self) {
         self.machine.log.drive_group();
     }
 
-    /// Prepares and frees segments and runs as far as the log is durable now. In a process with threads the maintenance
-    /// thread may be that much faster than the writer.
+    /// Prepares and frees segments and runs, up to the log's durable position. With real threads, the maintenance
+    /// thread can get this far ahead of the writer.
     pub fn do_chores(&mut self) {
         self.machine.log.drive_maintenance();
     }
@@ -186,7 +186,7 @@ impl DrivenHost {
         }
     }
 
-    /// Writes a snapshot, and runs, if some are due; the log must have been written.
+    /// Writes any snapshot and runs that are due. The log must have been written first.
     pub fn work(&mut self) {
         self.write_snapshot();
         self.write_runs();
@@ -197,13 +197,13 @@ impl DrivenHost {
         self.machine.housekeeping.is_taking()
     }
 
-    /// Ends in good order: what was appended becomes durable, and the answers that waited for it leave.
+    /// Shuts down cleanly: makes all appended records durable and sends the replies that were waiting for them.
     pub fn finish(mut self) {
         self.machine.finish();
     }
 }
 
-/// A node on a bucket that its caller runs.
+/// A cluster node that is driven by its caller.
 #[derive(Debug)]
 pub enum DrivenNode {
     /// It writes the log.
@@ -212,7 +212,7 @@ pub enum DrivenNode {
     Replica(Box<DrivenReplica>),
 }
 
-/// A replica whose caller plays the follower thread and the session with the leader.
+/// A replica whose caller stands in for the follower thread and the session with the leader.
 #[derive(Debug)]
 pub struct DrivenReplica {
     follower: LogFollower,
@@ -302,7 +302,7 @@ impl DrivenReplica {
         Ok(DrivenNode::Replica(self))
     }
 
-    /// Whether [`Host::stop`] was called: a replica does that when it has long had no session with the leader.
+    /// Whether [`Host::stop`] was called. A replica stops itself after a long time without a session with the leader.
     pub fn is_stopped(&self) -> bool {
         self.replica.news().is_stopped
     }

@@ -16,22 +16,23 @@ use ottla_types::record::{LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
 use std::collections::BTreeMap;
 
-/// How often a pass looks whether its step has finished.
+/// How often a pass checks whether its current stage has finished.
 const POLL_INTERVAL: Millis = Millis(50);
 /// How often a pass asks for a snapshot while a dead segment remains, for example during a backup.
 const SNAPSHOT_INTERVAL: Millis = Millis(60_000);
 /// A pass that fails is repeated no earlier than this.
 const MIN_RETRY_DELAY: Millis = Millis(5000);
-/// With a bucket, passes are this many delays apart, because each fills a segment and may rewrite whole runs.
+/// With a bucket, the time between passes as a multiple of the erase delay. Each pass fills a segment and may rewrite
+/// whole runs.
 const DELAYS_BETWEEN_BUCKET_PASSES: i64 = 30;
 /// The positions of runs are thinned out when this many are known.
 const MAX_RUN_POSITIONS: usize = 4096;
 
-/// Deletions that no pass has begun with.
+/// Deletions that no pass has picked up yet.
 #[derive(Clone, Copy, Debug)]
 struct Request {
     due: Millis,
-    /// The end of the last segment that may have their records, unless an earlier pass has freed it.
+    /// The end of the last segment that may contain the deleted records. `None` if an earlier pass has freed it.
     tail: Option<LogPosition>,
 }
 
@@ -67,15 +68,16 @@ pub(super) struct ErasureContext<'a> {
 /// Decides when a pass begins, and takes it through its stages.
 #[derive(Debug)]
 pub(super) struct Erasure {
-    /// None if nothing is erased.
+    /// `None` if erasure is disabled.
     delay: Option<Millis>,
-    /// Set by a deletion until the end of its turn: segments without adopted batches may have its records up to here.
+    /// Segments without adopted batches may contain deleted records up to this position. Set by a deletion, and cleared
+    /// at the end of its turn.
     deleted: Option<LogPosition>,
     request: Option<Request>,
     pass: Option<Pass>,
     /// A pass has freed all segments before this position, except for those with adopted batches.
     freed_below: LogPosition,
-    /// The originals of the batches in a run, and in all runs with lower numbers, lie before this position.
+    /// Maps a run to an upper bound on the original log positions of its batches and those of all lower-numbered runs.
     run_positions: BTreeMap<u64, LogPosition>,
     /// A deletion has set the log's mark since the last pass began.
     is_mark_new: bool,
@@ -248,8 +250,9 @@ impl Erasure {
     }
 }
 
-/// Up to where segments with adopted batches may have the records of a deletion. Those segments also have the original
-/// of each batch that was rewritten from them. The originals of the deleted parts lie before `originals`.
+/// The position up to which segments with adopted batches may contain the deleted records. Such segments also still
+/// hold the original of every batch that was copied out of them. The originals of the deleted parts precede
+/// `originals`.
 pub(super) fn mark_of(shard: &Shard, deletion: Deletion, originals: LogPosition) -> Option<LogPosition> {
     let has_originals = deletion.last_run.is_some() && shard.partitions().adopted().batches > 0;
     deletion.among_adopted.max(has_originals.then_some(originals))

@@ -11,10 +11,10 @@ use tracing::{info, warn};
 
 const TARGET: &str = "ottla::events";
 
-/// Events that clients can cause at a high rate are limited, each type by itself.
+/// Events that clients can trigger frequently are rate-limited, with a separate limit for each type.
 #[derive(Debug, Default)]
 pub(super) struct EventLog {
-    /// Whether a timer causes the current records, and not a request.
+    /// Whether the current records come from a timer rather than a request.
     pub(super) is_timer: bool,
     aborts: LogLimit,
     timeouts: LogLimit,
@@ -61,7 +61,7 @@ impl EventLog {
         }
     }
 
-    /// Logs it if the last step was refused something for lack of memory.
+    /// Logs a warning if the last step rejected new state for lack of memory.
     pub(super) fn log_memory_refusal(&mut self, shard: &Shard) {
         if std::mem::replace(&mut self.memory_refusals, shard.memory_refusals()) == shard.memory_refusals() {
             return;
@@ -127,7 +127,7 @@ impl EventLog {
     }
 }
 
-/// Writes a line if the limit allows it. The line gets the number of those that were left out before it, if any.
+/// Logs a line if the rate limit allows it. `write` gets the number of lines suppressed before it, if any.
 fn limited(limit: &LogLimit, write: impl FnOnce(Option<u64>)) {
     if let Some(suppressed) = limit.admit(Instant::now()) {
         write((suppressed > 0).then_some(suppressed));

@@ -20,11 +20,11 @@ use tokio::sync::watch;
 /// How often a replica without a session looks for the next slot. It begins with the shortest interval, because a
 /// leader that stops ends the session first and then seals the log.
 const POLL_INTERVAL: Range<Duration> = Duration::from_millis(5)..Duration::from_millis(100);
-/// How often a node that starts logs how far it has read.
+/// How often a starting node logs its replay progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 /// After this many slots, a replica forgets the objects that its state no longer refers to.
 const SLOTS_BETWEEN_CLEANUPS: usize = 256;
-/// A cleanup visits every run, so the next one waits at least one slot for this many runs.
+/// A cleanup visits every run, so cleanups are at least `runs / RUNS_PER_SLOT` slots apart.
 const RUNS_PER_SLOT: usize = 64;
 
 /// The host of a replica. [`RunningHost::failure`] holds a message when the replica has ended. Its thread returns the
@@ -51,7 +51,7 @@ pub fn start_on_bucket(
     skipped: SkippedTime,
 ) -> Result<ClusterHost, StartError> {
     let description = format!("a replica of {}", bucket.client.bucket.url());
-    // A command has none of the settings of the nodes. It serves no client, and declares nothing.
+    // An offline command does not have the nodes' settings. It serves no clients and declares no settings.
     let shared = Some(shared).filter(|_| !options.log.is_offline);
     let (mut follower, shard, has_claimed) =
         read_and_claim_if(bucket, &options, &|shard| check_fit(shard, shared.as_ref()).is_ok())?;
@@ -76,7 +76,7 @@ pub fn start_on_bucket(
     Ok(ClusterHost::Replica(RunningHost { host, reader, failure, recovered, description, thread }))
 }
 
-/// A node that does not fit its cluster must neither serve nor claim the log (C-37).
+/// A node that is incompatible with its cluster must neither serve clients nor claim the log (C-37).
 fn check_fit(shard: &Shard, shared: Option<&SharedSettings>) -> Result<(), StartError> {
     let level = shard.nodes().level();
     let max_level = shard.catalog().given_settings().cluster_level_max;
@@ -168,8 +168,8 @@ pub(super) fn runs_of(shard: &Shard) -> BTreeSet<u64> {
 
 /// Applies slot after slot. Returns true when the node has claimed the log, and false when it was stopped.
 ///
-/// With a session, the follower reads a slot when the leader has reported it, so it sends no request for a free slot
-/// unless the leader is silent.
+/// With a session, the follower reads a slot only after the leader has reported it, so it never requests an unwritten
+/// slot unless the leader goes silent.
 fn follow(
     follower: &mut LogFollower,
     replica: &Replica,
@@ -228,7 +228,7 @@ fn follow(
 /// Makes the reader of a replica forget the runs and slots that its state no longer refers to.
 /// Returns the number of runs that remain.
 pub(super) fn forget_unused_objects(follower: &LogFollower, replica: &Replica) -> usize {
-    // Only the caller's thread changes the state, so the lock can be released between the steps, for clients' reads.
+    // Only this thread changes the state, so the lock can be released between steps to let clients read.
     let runs = replica.with_shard(|shard| Vec::from_iter(shard.partitions().runs().map(|(run, _)| run)));
     let Some(runs) = runs.map(BTreeSet::from_iter) else { return 0 };
     follower.retain(&runs, &|start, end| {

@@ -1,7 +1,8 @@
 //! The nodes that have led recently. Clients may still remember one of them as a coordinator, so Metadata continues
 //! to name it to some of them after it has left ([`crate::peers::client_library`]).
 //!
-//! The log has no time of a takeover. So each node notes the changes that it sees, and keeps them when it takes over.
+//! The log does not record when a takeover happened. So each node tracks the leader changes that it sees, and keeps
+//! that list when it becomes the leader.
 
 use ottla_core::nodes::Nodes;
 use ottla_sync::{Mutex, MutexGuard};
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 
 #[derive(Debug)]
 pub(crate) struct FormerLeaders {
-    /// By id, each node with the time at which its leadership ended.
+    /// Each former leader and the time its leadership ended, keyed by node id.
     seen: Mutex<BTreeMap<i32, (Node, Instant)>>,
     since: Instant,
 }
@@ -46,7 +47,8 @@ impl FormerLeaders {
             .collect()
     }
 
-    /// Whether an absent one among `nodes` may have led within this time, but before this node began to follow the log.
+    /// Whether an absent node in `nodes` may have been the leader within `time`, before this node began following the
+    /// log.
     pub(crate) fn may_lack_any(&self, nodes: &[Node], time: Duration) -> bool {
         let seen = self.lock();
         self.since.elapsed() < time && nodes.iter().any(|node| !node.is_live && !seen.contains_key(&node.id))

@@ -1,17 +1,17 @@
 //! Snapshots and freed segments: what keeps a restart short and the disk from filling with data that no client can
 //! read.
 //!
-//! A segment is dead when no batch in it can be read. It can be freed when the older of the two kept snapshots lies
-//! behind it, for replay begins there. So a snapshot is written
-//! - after so many bytes of log,
+//! A segment is dead when it holds no readable batch. It can be freed once the older of the two retained snapshots is
+//! past it, because replay starts there. So a snapshot is written
+//! - after a set number of log bytes,
 //! - when the history needs a checkpoint,
-//! - after so long, if there is as much to replay as the last snapshot is large, and
-//! - when records or topics were deleted and a segment before the last is dead: space then returns although nothing
-//!   more is appended. If the older snapshot still pins dead segments afterwards, one more follows, at a position that
-//!   an empty group makes new.
+//! - after a set time, if the log to replay is larger than the last snapshot, and
+//! - when records or topics were deleted and a segment other than the last is dead, so that space is reclaimed even if
+//!   nothing more is appended. If the older snapshot still pins dead segments afterwards, a second snapshot follows,
+//!   with an empty group to advance the log position.
 //!
-//! This ends: only a record that deletes something starts it, and each such snapshot frees the segments that caused it.
-//! Large snapshots are written less often: see [`schedule`].
+//! This cannot loop: only a record that deletes something triggers it, and each such snapshot frees the segments that
+//! caused it. Large snapshots are written less often: see [`schedule`].
 
 mod schedule;
 
@@ -31,10 +31,10 @@ use tokio::sync::oneshot;
 
 /// How often dead segments are looked at while they wait for a snapshot.
 const LOOK_INTERVAL: Millis = Millis(1000);
-/// How long after a failed snapshot for dead segments the next one may begin.
+/// The retry delay after a snapshot that was meant to free dead segments fails.
 const RETRY_DELAY: Millis = Millis(5000);
 /// Bytes of log after which the size of the reserve is computed again.
-const RESERVE_INTERVAL: u64 = 16 << 10;
+const RESERVE_INTERVAL_BYTES: u64 = 16 << 10;
 
 /// Why a snapshot is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ enum Purpose {
     Routine,
     /// To free dead segments.
     Freeing,
-    /// To release the segments that the snapshot before the last one pins.
+    /// To release the segments pinned by the second-to-last snapshot.
     Unpinning,
 }
 
@@ -57,9 +57,10 @@ pub(super) struct Housekeeping {
     size: u64,
     /// When the last snapshot was begun, or the process started.
     since: Option<Millis>,
-    /// The slots that this leader had written then.
+    /// How many slots this leader had written at that time.
     slots_before: u64,
-    /// The slots of earlier leaders since the last snapshot. Without them, short-lived leaders would never write one.
+    /// The slots that earlier leaders wrote since the last snapshot. If they were not counted, a series of short-lived
+    /// leaders would never write a snapshot.
     inherited_slots: u64,
     /// Something was deleted since the segments were last looked at.
     deleted: bool,
@@ -67,11 +68,11 @@ pub(super) struct Housekeeping {
     next_look: Option<Millis>,
     /// An erasure waits for dead segments to be freed.
     is_erasing: bool,
-    /// Until then, an erasure waits for the routine snapshots.
+    /// Until this time, an erasure relies on routine snapshots instead of triggering its own.
     next_erasure: Millis,
     /// When the last batch was appended; none until the end of that turn.
     last_batch: Option<Millis>,
-    /// Of the snapshot that is being written.
+    /// The purpose of the snapshot in progress.
     purpose: Purpose,
     /// When the log is durable up to here, the size of the reserve is computed again.
     reserve_due: LogPosition,
@@ -105,7 +106,7 @@ impl Housekeeping {
             since: None,
             slots_before: 0,
             inherited_slots: log.max_slots_from(position),
-            // An earlier run may have ended before it could free what was dead.
+            // The previous process may have exited before it could free its dead segments.
             deleted: true,
             next_look: None,
             is_erasing: false,
@@ -161,23 +162,23 @@ impl Housekeeping {
         self.history_time = HistoryTime { wall, elapsed };
     }
 
-    /// Sets the ranges of the log that a job reads from now on: they are not freed.
+    /// Sets the log ranges that jobs are reading, which must not be freed.
     pub(super) fn pin(&mut self, reads: Vec<Range<LogPosition>>) {
-        // What was pinned may be dead meanwhile.
+        // Segments may have become dead while they were pinned.
         self.deleted |= self.pinned != reads;
         self.pinned = reads;
     }
 
-    /// Keeps the reserve large enough for the two snapshots that freeing takes, and for a third one that replaces the
-    /// older of them. The last snapshot already holds a part of that space. Once batches fill more than a segment, a
-    /// second reserve has room for copying the live ones out of one.
+    /// Keeps the reserve large enough for the two snapshots needed to free segments, plus a third that replaces the
+    /// older one. The last snapshot already occupies part of that space. Once batches fill more than a segment, a
+    /// second reserve leaves room to copy the live batches out of one segment.
     pub(super) fn size_reserve(&mut self, shard: &Shard, log: &Log) {
         if log.durable() >= self.reserve_due {
-            self.reserve_due = LogPosition(log.durable().0 + RESERVE_INTERVAL);
+            self.reserve_due = LogPosition(log.durable().0 + RESERVE_INTERVAL_BYTES);
             let in_segments =
                 Tail::of(shard.partitions(), log.end()).bytes + shard.partitions().adopted().bytes;
             log.reserve_for_snapshots(3 * shard.snapshot_bytes().max(self.size) - self.size);
-            // Between these two sizes it stays as it is, so that it does not come and go with every flush.
+            // The gap between the thresholds keeps the reserve from being created and released with every flush.
             if in_segments > log.segment_size() / 4 * 5 {
                 log.reserve_for_flush(log.segment_size());
             } else if in_segments < log.segment_size() / 16 {
@@ -230,9 +231,9 @@ impl Housekeeping {
     /// Whether a snapshot should free dead segments. If they have to wait for one, `deleted` stays set.
     fn look_at_segments(&mut self, progress: Progress, is_urgent: bool, shard: &Shard, log: &Log) -> bool {
         let dead = self.dead_segments(shard, log, log.end());
-        // Segments before both kept snapshots need no further one.
+        // Segments that precede both retained snapshots can be freed without a new one.
         let remaining = dead.len() - if is_large(self.size) { free(log, &dead) } else { 0 };
-        // On a large disk, dead segments may grow by much more than is left when space counts as scarce.
+        // On a large disk, dead segments can grow far beyond the free space at which space counts as scarce.
         let exceeds_free_space =
             || log.reader().free_space().is_ok_and(|bytes| bytes < remaining as u64 * log.segment_size());
         let begins = remaining > 0 && progress.may_free(is_urgent || exceeds_free_space());
@@ -264,8 +265,8 @@ impl Housekeeping {
                 return self.snapshot_written(Err(format!("cannot start a thread: {error}")), shard, log);
             }
         }
-        // Asked again, the log may say that it ends behind the padding of a group that was begun to be written
-        // meanwhile: the position must be the one that is remembered.
+        // Use the saved position. If the log has started writing a group in the meantime, another call to `log.end()`
+        // could return a position after that group's padding.
         self.take_piece(shard, self.position);
     }
 
@@ -290,7 +291,7 @@ impl Housekeeping {
         self.taking.as_ref().is_some_and(SnapshotInProgress::has_work)
     }
 
-    /// Without threads: writes the piece that waits, or ends the snapshot if the log is durable.
+    /// Without threads: writes the pending piece, or completes the snapshot if the log is durable.
     pub(super) fn work(&mut self) {
         self.taking.iter_mut().for_each(SnapshotInProgress::work);
     }
@@ -308,7 +309,7 @@ impl Housekeeping {
             }
             Err(error) => {
                 self.waiting.clear();
-                // What can be freed without it may make room for the next attempt.
+                // Free what can be freed without the snapshot, which may make room for the next attempt.
                 free(log, &self.dead_segments(shard, log, self.position));
                 self.deleted = true;
                 if purpose != Purpose::Routine {
@@ -319,14 +320,15 @@ impl Housekeeping {
         }
     }
 
-    /// Frees dead segments. The log keeps those that its snapshots are replayed from; for dead ones among them,
-    /// schedules a snapshot that releases them.
+    /// Frees dead segments. The log keeps the segments needed to replay from its snapshots; if any of those are dead,
+    /// this schedules a snapshot to release them.
     fn free_dead_segments(&mut self, purpose: Purpose, shard: &Shard, log: &Log) {
         let dead = self.dead_segments(shard, log, self.position);
         if free(log, &dead) == dead.len() || purpose == Purpose::Unpinning {
             return;
         }
-        // The schedule decides on a second large snapshot. Without space, an empty group would wait for the disk.
+        // Leave a second large snapshot to the schedule. Also, without reserved space an empty group would block on the
+        // disk.
         if (purpose == Purpose::Routine && is_large(self.size)) || !log.has_reserved(0) {
             self.deleted = true;
         } else if log.end() > self.position || log.mark() {
@@ -335,8 +337,8 @@ impl Housekeeping {
         }
     }
 
-    /// The segments wholly before `position`, and before the one that replay from there begins with, in which nothing
-    /// can be read and nothing is being read.
+    /// The segments that hold no readable data and that no job is reading. They must lie entirely before `position`,
+    /// and before the segment where a replay from `position` would start.
     fn dead_segments(&self, shard: &Shard, log: &Log, position: LogPosition) -> Vec<u64> {
         let size = log.segment_size();
         let last = log.segment_of(LogPosition(position.0.saturating_sub(1)));
@@ -350,7 +352,7 @@ impl Housekeeping {
     }
 }
 
-/// Frees those of the dead segments that no kept snapshot needs, and returns how many they are.
+/// Frees the dead segments that no retained snapshot needs, and returns how many were freed.
 fn free(log: &Log, dead: &[u64]) -> usize {
     let segments = log.free_segments(dead).len();
     if segments > 0 {

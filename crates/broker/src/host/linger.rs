@@ -3,7 +3,7 @@
 
 use ottla_types::{LogPosition, Millis};
 
-/// It covers a small transaction, and bounds the delay for read_uncommitted consumers.
+/// Long enough for a small transaction, while bounding the delay for `read_uncommitted` consumers.
 const MAX_TIME: Millis = Millis(50);
 /// More would make the write of the commit noticeably slower.
 const MAX_BYTES: u64 = 512 << 10;
@@ -11,7 +11,7 @@ const MAX_BYTES: u64 = 512 << 10;
 /// Decides whether a turn ends without asking the log to write.
 #[derive(Debug, Default)]
 pub(super) struct Linger {
-    /// The time and the end of the log at the first early reply since the log was last asked.
+    /// The time and log end position of the first early reply since the log was last asked to write.
     start: Option<(Millis, LogPosition)>,
     /// This turn has appended a record or held a reply that must not wait.
     is_urgent: bool,

@@ -1,6 +1,6 @@
 //! The copies of state that connections read without a command: rules for batches, rights, quotas, limits and nodes.
 //!
-//! The host hands every applied record to them before the change is answered.
+//! The host updates them with every applied record before it acknowledges the change.
 
 mod batch_rules;
 mod early_acks;
@@ -31,7 +31,7 @@ use warnings::Warnings;
 /// Settings that connections read without a command.
 #[derive(Debug)]
 pub(crate) struct LiveSettings {
-    /// As at the start: pools keep their sizes.
+    /// Fixed at startup, because thread pools are not resized.
     pub(super) threads: ThreadPlan,
     batch_rules: BatchRules,
     connections: ConnectionLimits,
@@ -42,7 +42,7 @@ pub(crate) struct LiveSettings {
     quotas: ClientQuotas,
     telemetry: Telemetry,
     nodes: watch::Sender<Vec<Node>>,
-    /// The same, with the absent nodes that still have a place.
+    /// The live nodes, plus the absent nodes that still have a place.
     placed_nodes: Mutex<Arc<[Node]>>,
     pub(crate) former_leaders: FormerLeaders,
     pub(crate) doctor: Doctor,
@@ -79,7 +79,7 @@ impl LiveSettings {
         };
         settings.read_broker(shard);
         let given = shard.catalog().given_settings().all_given().keys();
-        // The program names the others, which nearly every file of Kafka has.
+        // The binary reports the keys skipped here, which appear in nearly every Kafka configuration file.
         settings
             .warnings
             .keys_without_effect(given.map(String::as_str).filter(|name| !is_of_absent_part(name)));
@@ -144,7 +144,7 @@ impl LiveSettings {
         }
     }
 
-    /// The requirements of a topic on a batch; the broker's defaults for a topic that does not exist.
+    /// A topic's rules for batches, or the broker's defaults if the topic does not exist.
     pub(crate) fn batch_rule(&self, topic: &TopicRef) -> BatchRule {
         self.batch_rules.of_topic(topic)
     }
@@ -159,7 +159,7 @@ impl LiveSettings {
         self.doctor.observe(self.now(), &self.access, event)
     }
 
-    /// The limits of clients, and the meters of what they use.
+    /// The client quotas and their usage meters.
     pub(crate) fn quotas(&self) -> &ClientQuotas {
         &self.quotas
     }

@@ -37,7 +37,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Replies are early only while fewer bytes of the log are not durable. At 50 ms per write, this allows 300 MB/s.
+/// Replies are sent early only while at most this many log bytes are not yet durable. At 50 ms per write, this allows
+/// 300 MB/s.
 const MAX_EARLY_BYTES: u64 = 16 << 20;
 
 /// How a host runs.
@@ -148,7 +149,8 @@ fn log_callbacks(mailbox: &Mailbox) -> Callbacks {
     }
 }
 
-/// Bytes of requests that may wait for room: most of what requests share, so that other requests find memory.
+/// The maximum bytes of Produce requests waiting for room in the tail: most of the shared request memory, with some
+/// left over for other requests.
 fn most_waiting(shard: &Shard) -> u64 {
     let io = &shard.catalog().settings().io;
     io.queued_request_bytes.saturating_sub(io.max_request_bytes) as u64 / 12 * 11
@@ -175,7 +177,7 @@ pub(super) struct Machine {
     effects: Effects,
     tickets: BTreeMap<TicketId, (Pending, TraceNotes)>,
     next_ticket: u64,
-    /// Answers that wait for the log to be durable up to a position, in the order of the positions.
+    /// Replies waiting for the log to become durable up to a position, sorted by that position.
     held: VecDeque<(LogPosition, DelayedSend)>,
     lease_waiters: LeaseWaiters,
     pub(super) durable: LogPosition,
@@ -188,7 +190,7 @@ pub(super) struct Machine {
     pub(super) rewriter: Rewriter,
     confirmed_offset: ConfirmedOffset,
     pub(super) throttle: Throttle,
-    /// For the copy of a WAL to the bucket.
+    /// Throttles producers when the WAL's copy in the bucket falls behind.
     pub(super) wal_throttle: Throttle,
     pub(super) waiting: WaitingProduces,
     /// Runs while requests wait for room in the tail.
@@ -203,8 +205,8 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    /// A new log gets its cluster id as its first record. What replay rebuilt is durable, so readers may see it at
-    /// once.
+    /// Writes the cluster id as the first record of a new log. Replayed state is durable, so readers may see it
+    /// immediately.
     fn begin(&mut self, now: Millis, cluster_id: String) {
         self.step(now, Input::Durable(self.durable));
         if self.shard.cluster_id().is_none() {
@@ -226,7 +228,7 @@ impl Machine {
         }
     }
 
-    /// Makes durable what was appended; the answers that waited for it leave.
+    /// Makes all appended records durable and sends the replies that were waiting for them.
     pub(super) fn finish(&mut self) {
         self.shard.withdraw();
         self.log.limit_retries();
@@ -242,7 +244,7 @@ impl Machine {
         self.outbox.take(true)();
     }
 
-    /// Sets how far the wall clock is ahead of the time that turns are given.
+    /// Sets how far the wall clock is ahead of the time passed to each turn.
     pub(super) fn set_wall_offset(&mut self, now: Millis, offset: Millis) {
         let offset =
             self.confirmed_offset.choose(offset, || self.rewriter.reader.noticeboard()?.clock_skew());
@@ -251,7 +253,7 @@ impl Machine {
         }
     }
 
-    /// Handles one command. False when it is time to end.
+    /// Handles one command. Returns false if the host should stop.
     pub(super) fn handle(&mut self, now: Millis, command: Message) -> bool {
         let _timer = StallTimer::start(command.stall_cause());
         match command {
@@ -319,7 +321,7 @@ impl Machine {
         id
     }
 
-    /// Puts the input of a command to the core.
+    /// Submits a command's input to the core.
     pub(super) fn submit(
         &mut self,
         now: Millis,
@@ -341,11 +343,11 @@ impl Machine {
 
     /// Carries out the effects of a step in order: append and apply records, hold replies, wake readers.
     ///
-    /// If the log refuses a record, for lack of room or for its size, the rest of its step is dropped: nothing
-    /// after it is appended, and callers of the step get an error. The state is then the one after a
-    /// prefix of the step's records, as after a crash between them, and every such state is whole; the host continues.
-    /// Inputs with data are not put to the core without room, so this strikes only when the half segment kept for small
-    /// records is used up too.
+    /// If the log rejects a record because the disk is full or the record is too large, the rest of the step is
+    /// dropped: nothing more is appended, and the step's callers get an error. The state then reflects a prefix of the
+    /// step's records, as it would after a crash. Every such state is consistent, so the host continues. Inputs with
+    /// data only reach the core when there is room, so this happens only when the half segment reserved for small
+    /// records is also used up.
     fn carry_out(&mut self) {
         let mut effects = std::mem::take(&mut self.effects);
         let mut refused = false;
@@ -429,13 +431,13 @@ impl Machine {
         self.hold(DelayedSend::Reply(pending, reply, traced));
     }
 
-    /// Otherwise early replies wait like all others, which slows their producers down (T-305).
+    /// While this is false, early replies wait like any other, which slows their producers down (T-305).
     fn log_keeps_up(&self) -> bool {
         self.log.end().0.saturating_sub(self.durable.0) <= MAX_EARLY_BYTES
             && self.rewriter.reader.holds_lease()
     }
 
-    /// Sends now if the log is durable to its end, else when it is durable to where it ends now.
+    /// Sends a reply once the log is durable up to its current end, which may be immediately.
     fn hold(&mut self, held: DelayedSend) {
         let stamp = self.log.reply_position();
         if stamp <= self.durable {

@@ -24,7 +24,7 @@ impl DelayedSend {
 }
 
 pub(super) struct Outbox {
-    /// Only answers for which the log is durable, and early ones.
+    /// Only replies that are already durable, or marked as early.
     pub(super) answers: Vec<DelayedSend>,
     /// The readers of partitions that have advanced.
     pub(super) readers: Vec<WaitList>,
@@ -36,7 +36,8 @@ impl Outbox {
         Outbox { answers: Vec::new(), readers: Vec::new(), assembler }
     }
 
-    /// Empties the outbox. The result wakes the readers, sends the answers, and lets the log write if `writes`.
+    /// Empties the outbox. The returned closure wakes the readers, sends the replies, and starts a log write if
+    /// `writes`.
     pub(super) fn take(&mut self, writes: bool) -> impl FnOnce() + use<> {
         let empty = Outbox::new(self.assembler.clone());
         let Outbox { answers, readers, assembler } = std::mem::replace(self, empty);

@@ -8,16 +8,16 @@ use ottla_types::Millis;
 use ottla_types::record::LogRecord;
 
 const TARGET: &str = "ottla::retention";
-/// The least window that is assumed for a history whose setting is not stored.
+/// The minimum window to assume for a history whose setting is not stored.
 const ASSUMED_HISTORY: Millis = Millis(24 * 3_600_000);
-/// Records that are this far past the default retention suggest that an earlier start had a longer one.
-const OVERDUE: Millis = Millis(24 * 3_600_000);
-/// How soon a record is tried again that the log has refused.
+/// Records this far past the default retention suggest that the broker previously ran with a longer retention.
+const OVERDUE_MARGIN: Millis = Millis(24 * 3_600_000);
+/// The delay before retrying a record that the log rejected.
 const RETRY_PAUSE: Millis = Millis(1000);
 
 #[derive(Debug, Default)]
 pub(super) struct ProtectionTimer {
-    /// When the log is compared with the settings next. None when it has them.
+    /// When to next compare the stored settings with the configured ones. `None` once the log is up to date.
     next_look: Option<Millis>,
     grace_end: Millis,
     /// Whether the default retention waits for the end of the grace period.
@@ -102,8 +102,8 @@ pub(super) fn warn_of_clock_jump(shard: &Shard, jump: Millis) {
     );
 }
 
-/// An older version stored no retention. If the records suggest that it had a longer one than the default, and this
-/// start names none, the operator gets the grace period to set it.
+/// Older versions did not store the retention. If the records suggest that it was longer than the default, and none was
+/// configured at startup, the operator gets the grace period to set it.
 fn defer_default_retention(now: Millis, shard: &mut Shard) -> bool {
     let catalog = shard.catalog();
     let mut assumed = catalog.kept_protections();
@@ -111,7 +111,9 @@ fn defer_default_retention(now: Millis, shard: &mut Shard) -> bool {
     {
         return false;
     }
-    let Some(topic) = shard.topic_past_default_retention(Millis(now.0 - OVERDUE.0)) else { return false };
+    let Some(topic) = shard.topic_past_default_retention(Millis(now.0 - OVERDUE_MARGIN.0)) else {
+        return false;
+    };
     tracing::warn!(
         target: TARGET,
         topic,
@@ -124,7 +126,7 @@ fn defer_default_retention(now: Millis, shard: &mut Shard) -> bool {
     true
 }
 
-/// What earlier starts have probably used for the keys that the log has not stored.
+/// The values that the broker probably ran with before, for keys that are not stored in the log.
 fn assumed(shard: &Shard, log: &Log) -> Protections {
     let catalog = shard.catalog();
     let given = catalog.given_settings();

@@ -27,7 +27,7 @@ use tokio::sync::{Notify, watch};
 
 /// What connections, the follower thread and the session with the leader share.
 pub(crate) struct Replica {
-    /// None after the end.
+    /// `None` once the replica has stopped.
     state: std::sync::Mutex<Option<State>>,
     clock: Clock,
     pub(super) settings: Arc<LiveSettings>,
@@ -39,7 +39,7 @@ pub(crate) struct Replica {
     needs_read_index: Notify,
     news: Mutex<LeaderNews>,
     has_news: Condvar,
-    /// The slots that the leader has named last, until the follower takes them.
+    /// The slots that the leader most recently announced, until the follower takes them.
     next_slots: Mutex<Vec<NextSlot<Excerpt>>>,
     pub(crate) served: ServedPartitions,
 }
@@ -166,7 +166,7 @@ impl Replica {
         }
     }
 
-    /// None after the end.
+    /// Returns `None` once the replica has stopped.
     pub(super) fn with_shard<T>(&self, look: impl FnOnce(&Shard) -> T) -> Option<T> {
         self.state().as_ref().map(|state| look(&state.shard))
     }
@@ -183,7 +183,7 @@ impl Replica {
         *self.applied.borrow()
     }
 
-    /// It grows when a leader resigns or is replaced.
+    /// The epoch increases when a leader resigns or is replaced.
     pub(crate) fn epoch(&self) -> u32 {
         self.epoch.load(Relaxed)
     }
@@ -232,7 +232,7 @@ impl Replica {
         }
     }
 
-    /// Gives the oldest `count` reads their read index. The leader was asked after all of them were submitted.
+    /// Sets the read index of the oldest `count` reads. It must have been requested after all of them were submitted.
     pub(crate) fn set_read_index(&self, count: usize, index: LogPosition) {
         self.change_news(|news| news.end = news.end.max(Some(index)));
         if let Some(state) = self.state().as_mut() {

@@ -40,8 +40,9 @@ impl ServedPartitions {
         }
     }
 
-    /// Reading the bucket costs no traffic between zones. So without a WAL, only a fast topic is worth any batches. The
-    /// replica then downloads no slots, and wants the batches of its other topics too, except those of cheap ones.
+    /// Reading from the bucket causes no cross-zone traffic, so without a WAL a replica asks for batches only if it
+    /// serves a `fast` topic. It then stops downloading slots, so it also wants the batches of its other topics, except
+    /// `cheap` ones.
     pub(crate) fn wanted(&self, settings: &LiveSettings, has_wal: bool) -> WantedPartitions {
         let now = Instant::now();
         let mut state = self.0.lock();

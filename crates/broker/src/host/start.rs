@@ -17,9 +17,9 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Runs that a thread does in a row after it has queued a message.
+/// The maximum number of consecutive turns that a thread runs after queuing a message.
 const RUNS_IN_A_ROW: usize = 8;
-/// A turn begins with no further message after this long, so that the runs in a row end within about 10 ms.
+/// A turn takes no more messages after this long, so that a thread's consecutive turns finish within about 10 ms.
 const TURN_TIME: Duration = Duration::from_millis(1);
 
 /// Why a host could not start.
@@ -28,22 +28,23 @@ pub enum StartError {
     /// The log cannot be opened: it is in use, damaged, or cannot be read or written.
     #[error(transparent)]
     Log(#[from] OpenError),
-    /// The system gives no thread.
+    /// A thread could not be spawned.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] io::Error),
-    /// The settings of the node do not fit its cluster. The text names the keys.
+    /// The node's settings are incompatible with its cluster. The message lists the keys.
     #[error("{0}")]
     Settings(String),
 }
 
-/// A host that runs, with what belongs to it.
+/// A running host and its resources.
 #[derive(Debug)]
 pub struct RunningHost<T = ()> {
     /// The handle.
     pub host: Host,
     /// Reads batches from the log.
     pub reader: LogReader,
-    /// Holds a message once the log has failed. The process should end then: what memory says may not be on disk.
+    /// Holds a message once the log has failed. The process should then exit, because the state in memory may not be on
+    /// disk.
     pub failure: watch::Receiver<Option<String>>,
     /// What was found in the log.
     pub recovered: RecoveryReport,

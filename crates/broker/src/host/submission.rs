@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 /// A command of any type with the caller that awaits its reply.
 pub(super) trait Submission: Send {
-    /// The input for the state machine, and the caller apart from it.
+    /// Splits the submission into the state machine's input and the caller.
     fn begin(self: Box<Self>, id: TicketId, shard: &Shard) -> (Input, Box<dyn Caller>);
 }
 
@@ -20,7 +20,7 @@ pub(super) trait Caller: Send {
     /// Sends the reply; a caller that is gone gets none.
     fn send(self: Box<Self>, reply: Reply);
 
-    /// Says that no reply comes.
+    /// Tells the caller that there will be no reply.
     fn fail(self: Box<Self>, error: HostError);
 }
 
@@ -38,7 +38,7 @@ impl<C: Command> Submission for Submitted<C> {
     }
 }
 
-/// Makes a command from the state, when its turn has come.
+/// Builds a command from the state just before the command runs.
 pub(super) struct LateSubmission<F>(pub(super) F);
 
 impl<C: Command, F: FnOnce(&Shard) -> Submitted<C> + Send> Submission for LateSubmission<F> {
@@ -74,16 +74,16 @@ pub(super) type ProduceAnswer = Result<Result<ProduceOutcome, NoRoom>, HostError
 pub(super) struct ProduceSubmission {
     pub(super) produce: Produce,
     pub(super) caller: ProduceCaller,
-    /// Those of its connection, if its batches can be false duplicates.
+    /// The connection's unproven duplicates, if this request's batches could be mistaken for duplicates.
     pub(super) unproven: Option<Arc<UnprovenDuplicates>>,
     pub(super) traced: TraceNotes,
 }
 
-/// The caller of a command that was put to the core.
+/// The caller of a command that was submitted to the core.
 pub(super) enum Pending {
-    /// Of a command without data.
+    /// The caller of a command that carries no data.
     Command(Box<dyn Caller>),
-    /// Of a Produce, and how long its connection is muted.
+    /// The caller of a Produce, and how long to mute its connection.
     Produce(Ticket<ProduceReply>, ProduceCaller, Millis, Option<Arc<UnprovenDuplicates>>),
 }
 

@@ -11,19 +11,21 @@ use ottla_core::partitions::{Produce, ProduceBatch};
 use ottla_store::CopyBacklog;
 use ottla_types::Millis;
 
-/// Bytes of a batch's record in addition to the batch, and of the records that its transaction may add, rounded up.
-const BESIDE_BATCH: u64 = 512;
-/// The longest that a connection is muted at once.
-const LONGEST: u64 = 5_000_000;
+/// The overhead of a batch's log record, plus the records that its transaction may add, rounded up.
+const BATCH_OVERHEAD_BYTES: u64 = 512;
+/// The maximum time that a connection is muted in one go.
+const MAX_MUTE_MICROS: u64 = 5_000_000;
 /// The assumed rate of the rewriter before the first measurement, in bytes a second.
 const FIRST_RATE: u64 = 100 << 20;
-/// The least assumed rate, so that producers never stop.
+/// A floor for the assumed rate, so that producers never stop completely.
 const LEAST_RATE: u64 = 1 << 20;
-/// The same for the copy of a WAL. Nothing else bounds its backlog, so this is below the rate of any working bucket.
+/// The floor for the rate of copying a WAL to the bucket. Nothing else bounds that backlog, so this is below the rate
+/// of any working bucket.
 const LEAST_COPY_RATE: u64 = 128 << 10;
-/// A new leader soon measures the bucket, which is usually much faster than it assumes.
-const LONGEST_ON_A_GUESS: Millis = Millis(250);
-/// The backlog of a WAL's copy that counts like a full tail. Uploads that are in flight add some seconds to its lag.
+/// The maximum mute time while the bucket's rate is only a guess. A new leader soon measures the real rate, which is
+/// usually much higher.
+const MAX_GUESSED_MUTE: Millis = Millis(250);
+/// The WAL copy backlog that is treated like a full tail. In-flight uploads add a few seconds to the copy's lag.
 const MAX_COPY_MILLIS: u64 = 5000;
 
 /// The bytes that a Produce adds to the log itself, and not to data objects.
@@ -33,7 +35,7 @@ pub(super) fn inline_bytes(produce: &Produce) -> u64 {
 
 /// What a Produce adds to the tail.
 pub(super) fn tail_growth(produce: &Produce) -> Tail {
-    let size = |batch: &ProduceBatch| u64::from(batch.summary.size) + BESIDE_BATCH;
+    let size = |batch: &ProduceBatch| u64::from(batch.summary.size) + BATCH_OVERHEAD_BYTES;
     Tail { bytes: produce.batches.iter().map(size).sum(), batches: produce.batches.len() as u64 }
 }
 
@@ -58,7 +60,7 @@ impl Throttle {
     /// The rewriter has written `bytes` in `took`.
     pub(super) fn managed(&mut self, bytes: u64, took: Millis) {
         let took = u64::try_from(took.0).unwrap_or(0).max(1);
-        // A small flush mostly measures latency, so each flush counts by its duration.
+        // A small flush mostly measures latency, so flushes are weighted by their duration.
         let earlier_ms = self.measured_ms * 3 / 4;
         self.measured_ms = earlier_ms + took;
         let total = self.rate.saturating_mul(earlier_ms).saturating_add(bytes.saturating_mul(1000));
@@ -70,7 +72,7 @@ impl Throttle {
         self.rate = backlog.bytes_per_second;
         let level = backlog.time.as_millis() as u64 * 1000 / MAX_COPY_MILLIS;
         let mute = self.pace(now, level, bytes, LEAST_COPY_RATE);
-        if backlog.is_guess { mute.min(LONGEST_ON_A_GUESS) } else { mute }
+        if backlog.is_guess { mute.min(MAX_GUESSED_MUTE) } else { mute }
     }
 
     /// How long to mute a producer that sends `bytes`, at this level of the tail.
@@ -84,11 +86,11 @@ impl Throttle {
             self.through = 0;
             return Millis(0);
         };
-        // The rewriter's whole rate at three quarters, a quarter of it at the bound.
+        // Allow the rewriter's full rate when the tail is three quarters full, falling to a quarter of it at the bound.
         let share = 1000 - above.min(250) * 3;
         let rate = (self.rate / 1000 * share).max(least_rate);
         let takes = bytes.saturating_mul(1_000_000) / rate;
-        self.through = self.through.max(now).saturating_add(takes).min(now + LONGEST);
+        self.through = self.through.max(now).saturating_add(takes).min(now + MAX_MUTE_MICROS);
         Millis(i64::try_from((self.through - now) / 1000).unwrap_or(0))
     }
 }
@@ -113,7 +115,7 @@ mod tests {
         let slow = CopyBacklog { time: Duration::from_secs(6), bytes_per_second: 800_000, is_guess: false };
         assert_eq!(Throttle::default().mute_for_copy(Millis(0), slow, 200_000), Millis(1000));
         let guess = CopyBacklog { is_guess: true, ..slow };
-        assert_eq!(Throttle::default().mute_for_copy(Millis(0), guess, 200_000), LONGEST_ON_A_GUESS);
+        assert_eq!(Throttle::default().mute_for_copy(Millis(0), guess, 200_000), MAX_GUESSED_MUTE);
     }
 
     #[test]

@@ -10,36 +10,36 @@ use ottla_types::Millis;
 use std::time::Duration;
 
 /// Commands handled before the appended records are given to the log's writer.
-const BATCH: usize = 256;
+const MESSAGES_PER_TURN: usize = 256;
 /// How soon the log is asked again when it was not ready for records.
 const LOG_POLL_INTERVAL: Millis = Millis(2);
-/// The longest the thread sleeps without a look at its timers.
+/// The maximum time that the thread sleeps without checking its timers.
 const LONGEST_SLEEP: Millis = Millis(60_000);
 /// How long timers pause after the log refused a record. Timers that are due stay due.
-const AFTER_REFUSAL: Millis = Millis(200);
+const PAUSE_AFTER_REFUSAL: Millis = Millis(200);
 
 impl Machine {
-    /// A turn that no clock limits, so that a simulation is repeatable. False when it is time to end.
+    /// Runs a turn without a time limit, so that simulations are deterministic. Returns false if the host should stop.
     pub(super) fn run_at(&mut self, now: Millis) -> bool {
         let continues = self.run_while(now, || true);
         self.follow_up()();
         continues
     }
 
-    /// What remains of a turn for the time after its lock is released.
+    /// Returns the part of a turn that runs after the lock is released.
     pub(super) fn follow_up(&mut self) -> impl FnOnce() + use<> {
         self.outbox.take(self.linger.end_turn(self.last_turn))
     }
 
-    /// Handles the commands that are there, and does what is due. The caller then empties the outbox. False when it is
-    /// time to end.
+    /// Handles queued commands and any work that is due. The caller then empties the outbox. Returns false if the host
+    /// should stop.
     pub(super) fn run_while(&mut self, now: Millis, has_time: impl Fn() -> bool) -> bool {
         self.shard.withdraw();
         self.settings.ran_at(self.shard.wall(now));
         self.history.begin_turn(now, &self.shard, &mut self.housekeeping);
         self.last_turn = now;
         self.waits_for_log = false;
-        for _ in 0..BATCH {
+        for _ in 0..MESSAGES_PER_TURN {
             let message = self.inbox.next();
             let resumed = self.deferred.pop_if(|bytes| self.log.is_ready(bytes));
             if message.is_none() && resumed.is_none() {
@@ -90,7 +90,8 @@ impl Machine {
         }
     }
 
-    /// A command waits if the log is not ready for it, or an earlier command waits. False when it is time to end.
+    /// Defers a command if the log is not ready for it or an earlier command is deferred. Returns false if the host
+    /// should stop.
     fn handle_or_defer(&mut self, now: Millis, message: Message) -> bool {
         let bytes = match &message {
             Message::Submit(..) | Message::Notify(_) => 0,
@@ -129,10 +130,10 @@ impl Machine {
         deadlines.into_iter().flatten().min().filter(|_| !self.is_offline)
     }
 
-    /// How long nothing needs to be done without a command.
+    /// How long the host may sleep if no command arrives.
     pub(super) fn idle_time(&mut self, now: Millis) -> Duration {
         let until = self.next_timer().map_or(LONGEST_SLEEP, |deadline| deadline.since(now));
-        let least = if std::mem::take(&mut self.refused) { AFTER_REFUSAL } else { Millis(0) };
+        let least = if std::mem::take(&mut self.refused) { PAUSE_AFTER_REFUSAL } else { Millis(0) };
         let until = until.max(least);
         Duration::from_millis(u64::try_from(until.min(LONGEST_SLEEP).0).unwrap_or(0))
     }

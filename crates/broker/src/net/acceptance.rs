@@ -108,7 +108,7 @@ impl<H: RequestHandler> Acceptance<H> {
         Ok(Box::new(KeptConnection { stream, reset: self.reset, state }))
     }
 
-    /// The sink is only lent, so that the socket stays open until the reason is known.
+    /// The sink is only borrowed, so that the socket stays open until the reason for closing it is known.
     async fn serve<R, W>(
         &self,
         origin: Origin<H::Session>,
@@ -119,7 +119,7 @@ impl<H: RequestHandler> Acceptance<H> {
         R: AsyncRead + Unpin + Send + 'static,
         W: AsyncWrite + Unpin,
     {
-        // A node that ends drops this future.
+        // Set this up front, because a node that shuts down drops this future.
         self.reset.set_wanted(true);
         let connection = self.open(origin, source, sink).with_reset(self.reset.clone());
         let ending = connection.serve_or_keep(self.stopping.clone()).await;

@@ -39,10 +39,10 @@ const HANG_UP_GRACE: Duration = Duration::from_millis(500);
 /// Time that each pending overlapping request gets after its connection has ended.
 const LEAVE_GRACE: Duration = Duration::from_secs(30);
 /// Bytes that the arrays of a request may take without a charge to the budget.
-const FREE_MEMORY: usize = 1 << 10;
-/// How often a muted connection looks whether it may go on.
+const UNCHARGED_BYTES: usize = 1 << 10;
+/// How often a muted connection checks whether it may resume.
 const UNMUTE_INTERVAL: Duration = Duration::from_millis(250);
-/// The connection reads ahead while the requests in its queue are smaller than this together, in bytes.
+/// The connection reads ahead while its queued requests total less than this.
 const READ_AHEAD: usize = 64 << 10;
 /// This many commits count as one request against [`Limits::max_pipelined`].
 const COMMITS_PER_PLACE: usize = 8;
@@ -82,7 +82,7 @@ impl CloseReason {
         }
     }
 
-    /// Whether a request stays unanswered only because this node or the leader ends, so the client should retry it.
+    /// Whether a request went unanswered only because this node or the leader stopped, so the client should retry it.
     pub(super) fn is_interruption(&self) -> bool {
         match self {
             CloseReason::Normal(why) => *why == OUT_OF_TIME,
@@ -101,7 +101,7 @@ type ReadFuture<R> = Pin<Box<dyn Future<Output = (RequestReader<R>, Result<NextR
 enum ReadState<R> {
     /// It does not read, because enough requests wait.
     Idle(RequestReader<R>),
-    /// It has the first bytes of a large request and does not read on before that request may begin.
+    /// It has the first bytes of a large request, and reads the rest only once that request may begin.
     Large(RequestReader<R>, Bytes),
     /// It reads.
     Reading(ReadFuture<R>),
@@ -271,7 +271,7 @@ where
             self.reset.note_request(&bytes);
             let repeatable = self.handler.may_repeat(&self.session, &bytes).then(|| bytes.clone());
             let recording = received.and_then(|at| self.record(at, &bytes));
-            let mut memory = FREE_MEMORY;
+            let mut memory = UNCHARGED_BYTES;
             let reply = loop {
                 match self.handler.begin(&mut self.session, bytes.clone(), memory, recording.as_deref()) {
                     Ok(reply) => break reply,
@@ -300,8 +300,8 @@ where
         Ok(())
     }
 
-    /// Pays for the memory to decode a request. Earlier requests of this connection may hold that memory, or the turn,
-    /// and release it only if they are polled.
+    /// Charges the budget for the memory to decode a request. Earlier requests on this connection may hold that memory,
+    /// or the budget's turn, and can only release it if they keep being polled.
     async fn pay_while_replying(
         &mut self,
         charge: &mut RequestCharge,
@@ -483,7 +483,7 @@ async fn reached(deadline: Option<Instant>) {
     }
 }
 
-/// Waits until a mute ends: at its time, or because connections that are muted may go on.
+/// Waits until a mute expires or is lifted early.
 async fn unmuted(handler: &impl RequestHandler, unmutes: u64, until: Option<Instant>) {
     let Some(until) = until else { return };
     while handler.unmutes() == unmutes && Instant::now() < until {

@@ -203,7 +203,7 @@ impl<H: RequestHandler> Acceptor<H> {
         connections.spawn(log_ending(serving, peer, counted, Arc::clone(&self.misbehaved)));
     }
 
-    /// The limits of connections do not apply, because the node has admitted this one before.
+    /// Connection limits do not apply, because the node has already admitted this connection.
     fn adopt(&self, connection: KeptConnection<H::Session>, connections: &mut ConnectionTasks<H::Session>) {
         let KeptConnection { stream, reset, mut state } = connection;
         let peer = state.info.peer;
@@ -255,7 +255,7 @@ async fn log_ending<H: RequestHandler>(
 pub(crate) struct SharedByListeners {
     pub(crate) open: Arc<OpenConnections>,
     pub(crate) budget: Arc<RequestBudget>,
-    /// A node of a cluster resets the connections that it cuts.
+    /// A cluster node sends a TCP reset on the connections that it aborts.
     pub(crate) is_in_cluster: bool,
 }
 

@@ -16,21 +16,21 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::timeout;
 
 const PREFIX: usize = 4;
-/// Bytes that are paid for and read of a request before it counts as large.
-const FIRST_STEP: usize = 16 << 10;
+/// How much of a request is charged and read in the first step. Anything longer counts as a large request.
+const FIRST_STEP_BYTES: usize = 16 << 10;
 /// Bytes charged to each request in addition to its frame: arrays, names and the future that answers it.
-const OVERHEAD: usize = 2 << 10;
+const OVERHEAD_BYTES: usize = 2 << 10;
 /// Bytes that must arrive within [`Limits::read_stall`].
-const STALL_STEP: usize = 64 << 10;
-/// Replaces [`Limits::read_stall`] while other requests wait for the bytes that a large request has paid for.
+const STALL_STEP_BYTES: usize = 64 << 10;
+/// Replaces [`Limits::read_stall`] while other requests are waiting for the memory that a large request holds.
 const PRESSED_STALL: Duration = Duration::from_secs(1);
 /// Buffer of an idle connection, in bytes.
-const IDLE_BUFFER: usize = 512;
+const IDLE_BUFFER_BYTES: usize = 512;
 const READ_AHEAD: usize = 4 << 10;
 /// Buffer of a connection that sends many small requests, in bytes. The connection pays for it.
-const BUSY_BUFFER: usize = 64 << 10;
+const BUSY_BUFFER_BYTES: usize = 64 << 10;
 /// Requests up to this size, in bytes, are copied out of the busy buffer, so that it can be reused.
-const COPIED: usize = 8 << 10;
+const MAX_COPIED_BYTES: usize = 8 << 10;
 
 /// The first byte of a TLS handshake.
 pub(super) const HANDSHAKE_RECORD: u8 = 0x16;
@@ -58,8 +58,8 @@ pub(crate) enum ReadError {
     Io(#[from] io::Error),
 }
 
-/// Takes the end of a TLS connection without a closing alert for an end. Many clients send none, and the lengths of
-/// frames show whether a request is whole.
+/// Treats a TLS connection that closes without `close_notify` as a normal end of stream. Many clients omit the alert,
+/// and the frame lengths already show whether a request is complete.
 fn unnotified_end(read: io::Result<usize>) -> io::Result<usize> {
     match read {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(0),
@@ -124,7 +124,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         RequestReader { buffer, bounds, ..self }
     }
 
-    /// The source, and what was read from it of the next requests.
+    /// Returns the source, and any bytes of later requests that are already buffered.
     pub(super) fn into_unread(self) -> (R, BytesMut) {
         (self.source, self.buffer)
     }
@@ -152,7 +152,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
     pub(crate) async fn next(mut self) -> (Self, Result<NextRequest, ReadError>) {
         let takeover = std::mem::take(&mut self.takeover);
         let result = {
-            // The step can be abandoned, because all that it has read is in the buffer.
+            // The step is cancel-safe, because everything it reads goes into the buffer.
             let mut step = pin!(self.first_step());
             poll_fn(|cx| {
                 if takeover.has_begun() {
@@ -177,8 +177,8 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         self.first_byte().await?;
         self.fill(PREFIX, PREFIX).await?;
         let size = self.checked_size()?;
-        let first = size.min(FIRST_STEP);
-        self.budget.admit(&mut self.charge, first + OVERHEAD).await;
+        let first = size.min(FIRST_STEP_BYTES);
+        self.budget.admit(&mut self.charge, first + OVERHEAD_BYTES).await;
         self.paid = first;
         self.fill(PREFIX + first, PREFIX + size).await?;
         if first == size {
@@ -196,7 +196,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         loop {
             self.reserve_exact((PREFIX + self.paid).saturating_sub(self.buffer.len()));
             while self.buffer.len() < PREFIX + self.paid {
-                let goal = (self.buffer.len() + STALL_STEP).min(PREFIX + self.paid);
+                let goal = (self.buffer.len() + STALL_STEP_BYTES).min(PREFIX + self.paid);
                 self.fill(goal, PREFIX + size).await?;
             }
             if self.paid == size {
@@ -212,7 +212,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
             return Ok(());
         }
         if self.busy.is_none() && !(PREFIX..=READ_AHEAD).contains(&self.buffer.capacity()) {
-            self.buffer = BytesMut::with_capacity(IDLE_BUFFER);
+            self.buffer = BytesMut::with_capacity(IDLE_BUFFER_BYTES);
         }
         let idle = self.limits.max_idle;
         let room = self.buffer.capacity();
@@ -226,17 +226,17 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         Ok(())
     }
 
-    /// Takes the busy buffer if one read filled the small buffer and no request waits for memory. Drops it if a read
-    /// brought little.
+    /// Switches to the busy buffer if one read filled the small buffer and no request is waiting for memory. Switches
+    /// back after a short read.
     fn choose_buffer(&mut self, room: usize) {
         let announced = self.buffer.first_chunk().map_or(0, |size| u32::from_be_bytes(*size));
         if self.busy.is_some() {
             if self.buffer.len() < READ_AHEAD / 2 {
                 self.busy = None;
             }
-        } else if self.buffer.len() == room && (announced as usize) < COPIED {
+        } else if self.buffer.len() == room && (announced as usize) < MAX_COPIED_BYTES {
             let mut charge = RequestCharge::default();
-            self.busy = self.budget.try_pay(&mut charge, BUSY_BUFFER).then_some(charge);
+            self.busy = self.budget.try_pay(&mut charge, BUSY_BUFFER_BYTES).then_some(charge);
         }
     }
 
@@ -298,7 +298,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         while self.buffer.len() < goal {
             let missing = goal - self.buffer.len();
             // At most the bytes that were paid for, and a little read-ahead.
-            let ahead = if self.busy.is_some() { BUSY_BUFFER } else { READ_AHEAD };
+            let ahead = if self.busy.is_some() { BUSY_BUFFER_BYTES } else { READ_AHEAD };
             if self.buffer.capacity() - self.buffer.len() < missing {
                 self.reserve_exact(missing.max(ahead.saturating_sub(self.buffer.len())));
             }
@@ -323,18 +323,18 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
     fn take(&mut self, size: usize) -> InboundRequest {
         self.buffer.advance(PREFIX);
         self.paid = 0;
-        let bytes = if self.busy.is_some() && size <= COPIED {
+        let bytes = if self.busy.is_some() && size <= MAX_COPIED_BYTES {
             let bytes = Bytes::copy_from_slice(&self.buffer[..size]);
             self.buffer.advance(size);
             if self.buffer.is_empty() {
-                // Makes the buffer start at its beginning again.
-                self.buffer.reserve(BUSY_BUFFER);
+                // Rewinds the buffer to the start of its allocation.
+                self.buffer.reserve(BUSY_BUFFER_BYTES);
             }
             bytes
         } else {
             self.busy = None;
             let bytes = self.buffer.split_to(size).freeze();
-            if size > COPIED {
+            if size > MAX_COPIED_BYTES {
                 // A shared buffer would keep the memory of this request alive after its charge has ended.
                 self.buffer = BytesMut::from(&self.buffer[..]);
             }
@@ -372,8 +372,11 @@ mod tests {
             }
             let Ok(NextRequest::Whole(request)) = next else { panic!("request {number}: {next:?}") };
             assert_eq!(request.bytes, vec![number as u8; size]);
-            assert!(request.bytes.is_unique() || size <= COPIED, "request {number} shares its memory");
-            assert!(reader.buffer.capacity() <= BUSY_BUFFER, "{} are kept", reader.buffer.capacity());
+            assert!(
+                request.bytes.is_unique() || size <= MAX_COPIED_BYTES,
+                "request {number} shares its memory"
+            );
+            assert!(reader.buffer.capacity() <= BUSY_BUFFER_BYTES, "{} are kept", reader.buffer.capacity());
         }
     }
 

@@ -1,9 +1,9 @@
 //! A node of a cluster resets the young connections that it cuts, instead of closing them in the orderly way.
 //!
-//! During a takeover clients reconnect, and their first request can be one that the change of leader interrupts.
-//! franz-go takes an end of stream before the first response for a wrong security setting, and fails its buffered
-//! records. All clients retry after a reset. But TCP sends a reset only once, and a client that misses it waits for its
-//! timeout. So an established connection gets the end of the stream, which TCP repeats.
+//! During a takeover clients reconnect, and the leader change may interrupt their first request. franz-go interprets an
+//! end of stream before the first response as a security misconfiguration, and fails its buffered records. All clients
+//! retry after a reset. But TCP sends a reset only once, and a client that misses it waits until it times out. So an
+//! established connection is closed with a FIN, which TCP retransmits.
 
 use ottla_wire::ApiKey;
 use std::sync::Arc;

@@ -30,7 +30,7 @@ const NOTHING: u8 = 5;
 /// Gets a response, and mutes its connection for [`MUTED`].
 const MUTE: u8 = 6;
 const MUTED: Duration = Duration::from_secs(5);
-/// Needs more memory than the budget has, and so the turn. Takes a second; may overlap.
+/// Needs more memory than the budget has, so it must take the budget's turn. Takes a second; may overlap.
 const COSTLY: u8 = 7;
 
 #[derive(Debug, PartialEq)]
@@ -123,7 +123,7 @@ async fn world(limits: Limits) -> World {
     world_for(usize::MAX, None, limits).await
 }
 
-/// A world for so many connections. Further ones are held, or closed at once.
+/// A world that serves up to `most` connections. Further ones are held, or closed immediately.
 async fn world_for(most: usize, held: Option<Duration>, limits: Limits) -> World {
     let (events_in, events) = mpsc::unbounded_channel();
     let (release, released) = watch::channel(0);

@@ -88,7 +88,7 @@ pub struct Metrics {
     pub closed: Counter,
     /// Connections that were closed at once because `max.connections` were open.
     pub turned_away: Counter,
-    /// What other limits on clients have turned away.
+    /// Rejections caused by the other client limits.
     pub limits: ReachedLimits,
     /// The traffic between zones.
     pub cross_zone: CrossZoneMetrics,
@@ -100,7 +100,7 @@ pub struct Metrics {
     pub early_acks: Counter,
     /// Commits that were refused because a crash may have lost such steps.
     pub refused_commits: Counter,
-    /// Bytes of the log from the first batch that is in no run to the end.
+    /// The log bytes from the first batch that is not in a run to the end of the log.
     pub tail_bytes: Level,
     /// Batches and markers that are in no run.
     pub tail_batches: Level,
@@ -171,7 +171,7 @@ impl MaintenanceMetrics {
     }
 }
 
-/// The times of serial work that has no permanent thread.
+/// Time spent on serial work that has no dedicated thread.
 #[derive(Debug, Default)]
 pub struct SerialTimes {
     /// How long turns have held the lock of the state machine.
@@ -197,7 +197,7 @@ pub struct ApiMetrics {
     pub(crate) bytes_from_replicas: Counter,
     /// Bytes of responses, length prefixes included.
     pub bytes_out: Counter,
-    /// Requests whose connection was closed instead of a response.
+    /// Requests that got a closed connection instead of a response.
     pub broken: Counter,
     /// Requests that this replica has passed to the leader, which counts them too.
     pub forwarded: Counter,
@@ -369,7 +369,7 @@ impl ApiMetrics {
         self.latency.view()
     }
 
-    /// [`ApiMetrics::latency`] without [`ApiMetrics::wait_nanos`]. It includes the time of the disk.
+    /// [`ApiMetrics::latency`] minus [`ApiMetrics::wait_nanos`]. It includes time spent waiting for the disk.
     pub fn work(&self) -> HistogramView {
         self.work.view()
     }

@@ -3,7 +3,7 @@
 
 use tokio::sync::watch;
 
-/// The part of the world that fails a node.
+/// The cause of a node's fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultKind {
     /// The node cannot read the bucket.
@@ -12,7 +12,7 @@ pub enum FaultKind {
     Log,
     /// A replica has no session with the leader, or cannot open new connections to it.
     Leader,
-    /// More nodes reach each other than reach the leader.
+    /// A group of nodes that cannot reach the leader outnumbers the leader's own group.
     Isolation,
     /// The node's clock differs from the store's.
     Clock,
@@ -47,9 +47,9 @@ impl FaultKind {
 /// What is wrong with a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeFault {
-    /// For programs.
+    /// The machine-readable category.
     pub kind: FaultKind,
-    /// For people.
+    /// The human-readable explanation.
     pub reason: String,
 }
 
@@ -79,7 +79,7 @@ pub(crate) enum NodeState {
 pub(crate) struct NodeStatus {
     /// What the node does.
     pub(crate) state: NodeState,
-    /// Never none while it yields.
+    /// Always set while the node is yielding.
     pub(crate) fault: Option<NodeFault>,
 }
 

@@ -16,7 +16,7 @@ impl Limit {
     const ALL: [Limit; 4] =
         [Limit::FetchSessions, Limit::ForwardedConnections, Limit::OpenFiles, Limit::Producers];
 
-    /// What an operator raises.
+    /// The name of the setting or limit that an operator should raise.
     fn name(self) -> &'static str {
         match self {
             Limit::FetchSessions => "max.incremental.fetch.session.cache.slots",

@@ -1,7 +1,7 @@
 //! The leader tells replicas when a producer of transaction version 1 begins a transaction (T-306).
 //!
-//! A replica that has heard of a transaction will tell the next leader that it was the producer's last one. So the next
-//! transaction may begin without the log only if that same replica hears of it too.
+//! A replica that received a transaction's announcement will tell the next leader that it was the producer's latest. So
+//! the next transaction may begin without waiting for the log only if that same replica is told about it too.
 
 use ottla_core::transactions::Announcement;
 use ottla_sync::Mutex;
@@ -10,10 +10,10 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-/// The replicas that hear each announcement. With two, any two nodes may crash together.
-const AUDIENCE: usize = 2;
+/// The number of replicas that receive each announcement. With two, it survives any two nodes crashing together.
+const AUDIENCE_SIZE: usize = 2;
 /// Waiting longer for a replica would cost more than the write that it saves.
-const PATIENCE: Duration = Duration::from_millis(50);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_millis(50);
 /// Beyond this many announcements, a replica counts as slow.
 pub(crate) const MAX_QUEUED: usize = 1000;
 /// At least this many ids are remembered, and at most twice as many.
@@ -49,7 +49,7 @@ pub(crate) struct Announcer(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// In the order of their arrival. The first ones are the audience.
+    /// In subscription order. The first ones form the audience, which receives the announcements.
     replicas: Vec<mpsc::Sender<Delivery>>,
     /// What has been sent since the audience last lost a member.
     sent: LastAnnouncements,
@@ -57,7 +57,7 @@ struct State {
 
 impl State {
     fn remove_replicas(&mut self, is_lost: impl Fn(&mpsc::Sender<Delivery>) -> bool) {
-        if self.replicas.iter().take(AUDIENCE).any(&is_lost) {
+        if self.replicas.iter().take(AUDIENCE_SIZE).any(&is_lost) {
             self.sent = LastAnnouncements::default();
         }
         self.replicas.retain(|replica| !is_lost(replica));
@@ -78,14 +78,14 @@ impl Announcer {
         !self.0.lock().replicas.is_empty()
     }
 
-    /// None unless the whole audience has heard it in time. Otherwise returns whether that includes every replica that
-    /// heard of the previous transaction.
+    /// Returns `None` unless the whole audience confirms in time. Otherwise returns whether the audience includes every
+    /// replica that was told about the previous transaction.
     pub(crate) async fn announce(&self, announcement: &Announcement) -> Option<bool> {
-        let deadline = Instant::now() + PATIENCE;
-        let mut confirmations = Vec::with_capacity(AUDIENCE);
+        let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
+        let mut confirmations = Vec::with_capacity(AUDIENCE_SIZE);
         let last = {
             let mut state = self.0.lock();
-            for replica in state.replicas.iter().take(AUDIENCE) {
+            for replica in state.replicas.iter().take(AUDIENCE_SIZE) {
                 let (confirm, confirmation) = oneshot::channel();
                 // If the queue is full or closed, the confirmation fails.
                 let _ = replica.try_send((announcement.clone(), confirm));

@@ -12,7 +12,7 @@ const IGNORE_SAME_EPOCH: Range<(u32, u32)> = (2, 4)..(2, 8);
 /// The last version of Fetch that KafkaJS knows.
 const KAFKAJS_FETCH_VERSION: i16 = 11;
 
-/// What an admin client asks the coordinator of a group, apart from OffsetCommit, which members send too.
+/// The requests that an admin client sends to a group coordinator, except OffsetCommit, which members also send.
 const GROUP_ADMINISTRATION: [ApiKey; 5] = [
     ApiKey::DESCRIBE_GROUPS,
     ApiKey::CONSUMER_GROUP_DESCRIBE,
@@ -44,8 +44,9 @@ pub(crate) fn needs_no_leader_epochs(name: &str, version: &str) -> bool {
         .is_some_and(|found| IGNORE_SAME_EPOCH.contains(&found))
 }
 
-/// Whether the consumer looks for a new coordinator only after an error in a Fetch. Otherwise KafkaJS uses up its
-/// retries on the old one, and restarts after a backoff. It sends no name; other such clients only refresh Metadata.
+/// Whether the consumer needs a Fetch error to make it look for a new coordinator. Without one, KafkaJS exhausts its
+/// retries on the old coordinator and restarts after a backoff. KafkaJS sends no software name; other clients that
+/// match this test only refresh their metadata.
 pub(crate) fn needs_fetch_error(software: Option<&[String; 2]>, fetch_version: i16) -> bool {
     software.is_none() && fetch_version == KAFKAJS_FETCH_VERSION
 }
@@ -60,7 +61,7 @@ pub(crate) fn recovers_from_lost_steps(software: Option<&[String; 2]>) -> bool {
     }
 }
 
-/// Kafka Streams names the producer of each thread, also if the application sets a client id.
+/// Kafka Streams names each thread's producer this way, even if the application sets a client id.
 pub(crate) fn is_streams_producer(client_id: &str) -> bool {
     client_id.contains("-StreamThread-") && client_id.ends_with("-producer")
 }

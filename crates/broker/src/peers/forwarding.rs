@@ -38,9 +38,9 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 const LOGGER: &str = "ottla_broker::forwarding";
 /// How long a request of the registry waits for a leader. A takeover takes about 3 s.
 pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a Kafka request waits for a leader. A replica that lacks one for so long has usually yielded before.
+/// How long a Kafka request waits for a leader. By then, a replica without a leader has usually yielded.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(25);
-/// It ends the repetitions of a request for which the leader itself closes the connection.
+/// Bounds the retries of a request that makes the leader itself close the connection.
 const MAX_ATTEMPTS: u8 = 3;
 /// The pause between two attempts to reach the leader.
 pub(crate) const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
@@ -52,8 +52,8 @@ const MAX_UNCHARGED_BYTES: u32 = 4 << 10;
 const SOFTWARE_TAG: u32 = 10_000;
 /// The leader's response to the Envelope if it accepts no further forwarded connection.
 pub(crate) const LEADER_IS_FULL: ErrorCode = ErrorCode::THROTTLING_QUOTA_EXCEEDED;
-/// The clients for which a replica connects at once. The others wait their turn, so a wave of them neither overflows
-/// the leader's handshakes nor delays those of the sessions between nodes.
+/// The maximum number of concurrent connection attempts on behalf of clients. Others queue, so that a burst neither
+/// exceeds the leader's handshake limit nor delays the handshakes of node sessions.
 const MAX_DIALS: usize = 8;
 
 /// How a replica reaches the leader.
@@ -86,7 +86,8 @@ impl LeaderRoute {
     }
 }
 
-/// Gives a frame with addresses in place of batches when their object is written; none if the original must be sent.
+/// Resolves to a frame with addresses in place of batches once their data object is written, or to `None` if the
+/// original frame must be sent.
 pub(crate) type Replacement = Pin<Box<dyn Future<Output = Option<(Bytes, Arc<ObjectInUse>)>> + Send>>;
 
 /// A client that is connected to a replica, which has authenticated it.
@@ -159,11 +160,11 @@ impl ForwardedClient {
     }
 }
 
-/// The connection to the leader of one client connection. Dropping it closes that connection.
+/// The connection to the leader on behalf of one client connection. Dropping this closes the connection to the leader.
 #[derive(Debug)]
 pub(crate) struct Upstream {
     requests: mpsc::UnboundedSender<QueuedRequest>,
-    /// As the leader knows it.
+    /// The value that was sent to the leader.
     pub(crate) has_token_login: bool,
 }
 
@@ -230,7 +231,7 @@ struct PendingReply {
 }
 
 impl PendingReply {
-    /// The repetition carries the batches themselves, because a new leader accepts no object of its predecessor.
+    /// A retry carries the batches themselves, because a new leader does not accept its predecessor's objects.
     fn into_repetition(self) -> Option<QueuedRequest> {
         let PendingReply { reply, repeatable, attempts, .. } = self;
         let delivery = Delivery::Repeatable;
@@ -283,7 +284,7 @@ async fn run(
 async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(NodeAddress, PeerStream)> {
     let mut error = io::Error::from(io::ErrorKind::TimedOut);
     let attempts = async {
-        // The turn includes the pauses, which limits the rate of attempts while there is no leader.
+        // The permit is held across the pauses, which limits the rate of attempts while there is no leader.
         let _turn = route.dials.acquire().await;
         loop {
             match try_connect(route, client).await {
@@ -346,7 +347,8 @@ async fn relay_requests(
         };
         let attempts = attempts + 1;
         let repeatable = (delivery == Delivery::Repeatable && attempts < MAX_ATTEMPTS).then(|| frame.clone());
-        // It is pending during the upload and the write too: if it is dropped then, no later request may follow it.
+        // Mark the request as pending before the upload and the write. If it is dropped during either, no later request
+        // may be sent.
         pending.lock().push_back(PendingReply { reply, repeatable, attempts, object: None });
         if let Some(replacement) = replacement
             && let Some((addresses, object)) = replacement.await.filter(|(_, object)| object.is_open())

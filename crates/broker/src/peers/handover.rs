@@ -6,8 +6,8 @@
 //! client id has recently written through another node, that request waits until the other node has had time to submit
 //! its batches.
 //!
-//! The leader can only note what has reached it. So a connection's first batch for a partition avoids data objects, and
-//! so does the first one after a pause.
+//! The leader can only track what has reached it. So a connection's first batch for a partition bypasses data objects,
+//! as does the first one after a pause.
 
 use ottla_core::config::Settings;
 use ottla_sync::Mutex;
@@ -24,7 +24,7 @@ use tokio::time::Instant;
 const UPLOAD_TIME: Duration = Duration::from_secs(1);
 /// After this long without a write, a connection's next batch for the partition counts as a first one.
 const PAUSE: Duration = Duration::from_secs(10);
-/// The most partitions that are noted for one connection, and for all together. The latter take about 30 MiB.
+/// The maximum number of tracked partitions, per connection and in total. The total takes about 30 MiB.
 const MAX_PARTITIONS_PER_CONNECTION: usize = 20_000;
 const MAX_PARTITIONS: usize = 200_000;
 
@@ -93,7 +93,7 @@ impl WrittenPartitions {
 
     /// Notes the partitions of a request.
     pub(crate) fn note(&mut self, client_id: &str, request: &ProduceRequest) -> Novelty {
-        // Its keys are fixed, so that a simulation can be repeated.
+        // The hasher's keys are fixed, so that simulations are deterministic.
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
         // Names can be long, so each is hashed once and not for every partition.
         let client = hasher.hash_one(client_id);
@@ -118,11 +118,12 @@ impl WrittenPartitions {
         let previous = self.last_writes.insert(key, now);
         let others = table.streams.range((key, i32::MIN)..=(key, i32::MAX));
         let mut others = others.filter(|((_, node), _)| *node != self.node.id).map(|(_, stream)| stream);
-        // Until the delay of another node has ended, a request may be one of the earlier ones that it waits for.
+        // Until another node's handover delay has passed, this request may be one of the earlier ones that it is
+        // waiting for.
         let has_moved_here = previous.is_none_or(|previous| {
             others.clone().any(|other| (previous..now).contains(&(other.begun + self.delay)))
         });
-        // A batch that another node still collects has followed one that was noted within this time.
+        // If another node is still collecting a batch, the batch before it was noted within this time.
         let may_collect =
             |other: &Stream| other.writes_data_objects && now <= other.last_write + PAUSE + self.delay;
         let novelty = match has_moved_here {
@@ -161,7 +162,7 @@ impl Drop for WrittenPartitions {
     }
 }
 
-/// A reference to a batch begins with its header too.
+/// This also works for a batch reference, which starts with the batch's header.
 fn lacks_producer_id(partition: &PartitionProduceData) -> bool {
     let bytes = partition.records.as_ref().and_then(|records| records.chunks().first());
     bytes.and_then(|bytes| BatchHeader::parse(bytes).ok()).is_some_and(|header| header.producer_id < 0)

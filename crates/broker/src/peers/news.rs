@@ -33,7 +33,7 @@ const EXCERPT_INDEX: i32 = 1;
 /// The replica's end of a connection.
 pub(crate) struct NewsReader {
     pub(crate) stream: PeerStream,
-    /// As the leader knows them.
+    /// The wanted partitions, as last sent to the leader.
     wanted: Arc<BTreeSet<TopicPartition>>,
 }
 

@@ -35,7 +35,7 @@ pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 const PREFIX: usize = 4;
 /// The largest frame, in bytes. The largest real ones are jobs, with some tens of bytes for each batch of the tail.
 const MAX_FRAME_BYTES: u32 = 512 << 20;
-/// The memory that a frame gets before its bytes have arrived.
+/// The maximum memory to allocate for a frame before its bytes arrive.
 const FIRST_BUFFER_BYTES: usize = 1 << 20;
 
 /// The internal address of the leader that the log names.
@@ -72,7 +72,7 @@ impl LiveNodes {
 /// Waits until the log names another leader, and returns that as an error.
 pub(crate) async fn leader_change(nodes: LiveNodes, leader: &NodeAddress) -> io::Error {
     loop {
-        // It receives every notification from its creation on.
+        // Create the future before the check, because it receives every notification sent after its creation.
         let changed = nodes.changed.notified();
         if leader_address(&nodes.borrow()).as_ref() != Some(leader) {
             return io::Error::other("another node has taken over");

@@ -15,11 +15,11 @@ use ottla_wire::{Numbers, Text};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long after its leadership an absent node is named to producers and consumers. librdkafka forgets a coordinator
-/// that it has not used for this time.
+/// How long an absent former leader is still listed for producers and consumers. librdkafka forgets a coordinator that
+/// it has not used for this long.
 pub(crate) const FORMER_LEADER_TIME: Duration = Duration::from_secs(15 * 60);
-/// The same for requests that name no topic. Admin clients send those, and then a request to every broker, which fails
-/// for an absent one. Apache Kafka names a broker that has crashed for about as long.
+/// The same, for requests that name no topic. Admin clients send those and then contact every broker, which fails for
+/// an absent one. Apache Kafka lists a crashed broker for about as long.
 pub(crate) const FORMER_LEADER_TIME_WITHOUT_TOPICS: Duration = Duration::from_secs(10);
 
 /// What the placement of a topic's partitions depends on.
@@ -42,7 +42,7 @@ impl From<&Topic> for TopicLayout {
     }
 }
 
-/// A broker at the listener of one client.
+/// A broker's address on the listener that a client uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BrokerEndpoint {
     pub(crate) id: i32,
@@ -149,8 +149,9 @@ impl TopicPlacement<'_> {
         self.topic.assignments.of(partition).iter().find(is_usable).or_else(spread).copied().unwrap_or(-1)
     }
 
-    /// As many live brokers as were assigned or declared: the assigned ones if the leader is among them, and then those
-    /// that follow the leader by id, with a broker of each further zone first. Clients send nothing to the others.
+    /// Lists as many live brokers as were assigned or declared. The assigned ones come first if they include the
+    /// leader. Next come the brokers that follow the leader by id, preferring zones that are not covered yet. Clients
+    /// send nothing to other brokers.
     pub fn replicas(&self, partition: i32) -> Numbers<i32> {
         let leader = self.leader(partition);
         let live = self.brokers.all.iter().map(|broker| broker.id);
@@ -172,8 +173,9 @@ impl TopicPlacement<'_> {
     }
 }
 
-/// The zone in a client id such as `orders,zone=eu-west-1a`. Keys that end with `_az` are those of other brokers. Some
-/// clients append a suffix to the id that the application has given, so a comma may end the zone.
+/// Extracts the zone from a client id such as `orders,zone=eu-west-1a`. Keys ending in `_az` are the convention of
+/// other broker implementations. Some clients append a suffix to the application's id, so a comma may terminate the
+/// zone.
 fn zone_of(client_id: &str) -> Option<&str> {
     let mut pairs = client_id.split([',', ';', '&', ' ']).filter_map(|pair| pair.split_once('='));
     pairs.find(|(key, _)| *key == "zone" || key.ends_with("_az")).map(|(_, zone)| zone)

@@ -9,7 +9,7 @@ use ottla_types::{SplitMix64, TopicId};
 /// A node that partitions are spread over when it is live.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Member {
-    /// It decides the share, so a node that takes the place of another one gets exactly its partitions.
+    /// The place determines the share, so a node that replaces another gets exactly the same partitions.
     pub(super) place: u64,
     pub(super) id: i32,
     pub(super) is_live: bool,
@@ -55,10 +55,10 @@ fn shares(members: &[Member], topic: TopicId, partitions: u32) -> Vec<Share> {
     live
 }
 
-/// Removes the partitions for one more node from the largest shares.
+/// Takes the partitions for a joining node from the largest shares.
 fn take_share(shares: &mut [Share], partitions: u32, seed: u64) -> Vec<u32> {
     let nodes = shares.len() as u64 + 1;
-    // Rounding by chance also spreads the topics that have fewer partitions than there are nodes.
+    // Pseudo-random rounding also spreads topics that have fewer partitions than there are nodes.
     let count = (u64::from(partitions) + seed % nodes) / nodes;
     let mut kept: Vec<usize> = shares.iter().map(|share| share.partitions.len()).collect();
     for _ in 0..count {
@@ -75,7 +75,7 @@ fn take_share(shares: &mut [Share], partitions: u32, seed: u64) -> Vec<u32> {
 
 /// Gives each partition of an absent node to the smallest share.
 fn hand_over(mut partitions: Vec<u32>, live: &mut [Share], seed: u64) {
-    // The order that a selection leaves behind may differ between versions of Rust.
+    // The order left by `select_nth_unstable_by_key` may differ between Rust versions.
     partitions.sort_unstable();
     for partition in partitions {
         let key = |share: &&mut Share| (share.partitions.len(), rank(seed, share.member.place));

@@ -6,7 +6,7 @@
 //! | into the log (*inline*) | light traffic, and window-limited clients | small batches, and a few large ones |
 //! | into an object | the rest | a stream of large batches |
 //!
-//! In both cases, large requests go into objects while the log has many bytes of this node in flight.
+//! In both cases, large requests go into objects while this node has many bytes in flight to the log.
 
 use super::window::{ProduceWindow, Urgency};
 use ottla_core::config::{Settings, WritePath};
@@ -19,26 +19,27 @@ const MIN_REQUEST_BYTES: usize = 1 << 10;
 const LARGE_BATCH_BYTES: usize = 32 << 10;
 /// A quarter of what the slots in flight can hold.
 const MAX_INLINE_IN_FLIGHT_BYTES: usize = 8 << 20;
-/// Large batches enter a WAL beyond the inline rate only while it has fewer bytes of this node in flight.
+/// Large batches may exceed the inline rate only while this node has fewer bytes than this in flight to the WAL.
 const IDLE_WAL_BYTES: usize = 512 << 10;
-/// This many requests in a row that overlap no other show a window of one request.
+/// This many consecutive non-overlapping requests indicate that the client allows only one request in flight.
 const SOLITARY_SERIES: usize = 3;
 /// With a WAL, a connection's large batches continue to go into objects until they pause for this long.
 const STREAM_PAUSE: Duration = Duration::from_secs(1);
 /// The least time between two objects that are not full.
 const OBJECT_SPACING: Duration = Duration::from_millis(20);
-/// How long an object collects for a limited client whose window is not full yet.
+/// How long an object collects batches for a window-limited client whose window is not full yet.
 const LIMITED_FLUSH: Duration = Duration::from_millis(50);
 
-/// What the decision needs of a request.
+/// The properties of a request that the policy looks at.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestShape {
     pub(crate) write_path: WritePath,
-    /// Of all batches.
+    /// The total size of all batches.
     pub(crate) bytes: usize,
     pub(crate) largest_batch_bytes: usize,
     pub(crate) is_transactional: bool,
-    /// The leader would acknowledge it at once, whereas an object has to be uploaded first.
+    /// The producer holds an early acknowledgement permit. The leader would acknowledge the request immediately,
+    /// whereas an object has to be uploaded first.
     pub(crate) has_permit: bool,
     /// The leader should see it without delay, to [note its partitions](super::handover).
     pub(crate) is_first_write: bool,
@@ -55,9 +56,9 @@ pub(super) struct UploadPolicy {
     inline_bytes_per_second: f64,
     /// The operator has set the inline limits, so they hold for every client.
     are_limits_given: bool,
-    /// When the bytes that were sent inline will be within their rate.
+    /// When the bytes sent inline so far will have been paid off at the inline rate.
     inline_debt_ends: Option<Instant>,
-    /// Of the requests that were sent inline and have no response yet.
+    /// The total size of the inline requests that are awaiting a response.
     pub(super) inline_in_flight_bytes: usize,
     pub(super) last_upload: Option<Instant>,
     /// An object has requests, and is not cut yet.
@@ -119,7 +120,7 @@ impl UploadPolicy {
 
     fn is_bulk(&mut self, now: Instant, request: RequestShape, window: &mut ProduceWindow) -> bool {
         let is_stream = window.last_upload.is_some_and(|last| now < last + STREAM_PAUSE);
-        // A WAL answers before the next request of most clients. Only a slow response shows a window of one.
+        // A WAL responds before most clients send their next request, so only a slow response reveals a window of one.
         let has_shown_window = is_stream && window.urgency == Urgency::Blocked;
         window.avoids_objects = (window.avoids_objects || has_shown_window)
             && window.solitary_requests() >= SOLITARY_SERIES
@@ -130,7 +131,7 @@ impl UploadPolicy {
             && (is_stream || !self.take_allowance(now, request.bytes))
     }
 
-    /// False if the bytes exceed the inline rate. The allowance of one second may be used at once.
+    /// Returns false if `bytes` would exceed the inline rate. Bursts may use up to one second's allowance.
     fn take_allowance(&mut self, now: Instant, bytes: usize) -> bool {
         let debt = self.inline_debt_ends.map_or(Duration::ZERO, |end| end - now);
         let debt = debt.as_secs_f64() + bytes as f64 / self.inline_bytes_per_second;
@@ -141,9 +142,9 @@ impl UploadPolicy {
         true
     }
 
-    /// When an object is cut whose first request has `bytes`, unless a client is urgent.
+    /// When to cut an object whose first request has this size, unless a client is urgent.
     pub(super) fn flush_time(&self, now: Instant, bytes: usize) -> Instant {
-        // A large request after a pause leaves at once. Small ones need the time to add up.
+        // A large request after a pause is uploaded immediately. Small ones need time to accumulate.
         if bytes > self.inline_max_bytes {
             self.last_upload.map_or(now, |last| last + self.flush)
         } else {
@@ -151,7 +152,7 @@ impl UploadPolicy {
         }
     }
 
-    /// When the open object is cut at the latest for a client that waits for it.
+    /// The latest time to cut the open object for a client that is waiting for it.
     pub(super) fn urgent_time(&self, now: Instant, urgency: Urgency) -> Option<Instant> {
         match urgency {
             _ if self.is_flush_given => None,

@@ -29,16 +29,17 @@ use tokio::time::Instant;
 const LOGGER: &str = "ottla_broker::uploads";
 /// After a failed upload, all requests are sent inline for this long.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
-/// An upload counts as failed after this time, plus that for its bytes at 4 MB/s. A lost response is hedged before.
+/// An upload fails after this time plus its transfer time at 4 MB/s. A lost response is hedged before then.
 const UPLOAD_TIMEOUT: Duration = Duration::from_millis(1250);
 const MIN_BYTES_PER_MILLI: usize = 4000;
-/// A number is closed after this time even if a request still waits, because it keeps all later numbers open.
+/// An object number is closed after this long even if a request is still waiting, because it keeps all later numbers
+/// open.
 const MAX_OPEN_TIME: Duration = Duration::from_secs(30);
 
-/// A batch with its partition, by which an object is sorted so that a job reads few ranges of it.
+/// A batch and its partition. Objects are sorted by partition, so that a job needs few range reads.
 pub(crate) type KeyedBatch = (TopicPartition, Bytes);
 
-/// The requests that wait for an upload. Whoever takes them first decides: the upload, or its deadline.
+/// The requests waiting for an upload. The upload and its timeout race to take them, which decides the outcome.
 type Replies = Mutex<Vec<oneshot::Sender<Placement>>>;
 
 /// The uploads of a node.
@@ -57,11 +58,12 @@ pub(crate) struct Uploads {
 struct State {
     /// The numbers that the leader holds open for this node; empty without a connection to it.
     block: Range<u64>,
-    /// The taken numbers that a request may still refer to, with the time of their cut. `block.start` is taken next.
+    /// The allocated numbers that a request may still refer to, and when each object was cut. `block.start` is
+    /// allocated next.
     in_use: BTreeMap<u64, Instant>,
     paused_until: Option<Instant>,
     open: OpenObject,
-    /// Counts the objects, so that a timer recognizes its own.
+    /// Counts the objects cut so far, so that a timer can tell whether its object is still open.
     cuts: u64,
     policy: UploadPolicy,
 }
@@ -167,7 +169,8 @@ impl Uploads {
         if can_upload && state.policy.wants(now, request, &mut window) {
             return None;
         }
-        // The request waits for the earlier ones of its connection.
+        // This request is queued behind earlier ones from its connection that are in the open object, so cut that
+        // sooner.
         if window.last_object == Some(state.cuts)
             && let Some(due) = state.policy.urgent_time(now, window.urgency)
         {
@@ -205,7 +208,7 @@ impl Uploads {
         receiver
     }
 
-    /// Starts a timer for the open object, unless it has one that is not later.
+    /// Starts a timer for the open object, unless one already fires by `due`.
     fn cut_by(self: &Arc<Self>, state: &mut State, due: Instant) {
         if state.open.due.is_none_or(|earlier| due < earlier) {
             state.open.due = Some(due);
@@ -249,7 +252,7 @@ impl Uploads {
         if self.is_driven {
             return write();
         }
-        // Without a thread, the senders are dropped.
+        // If the thread cannot be spawned, the senders are dropped and the requests go inline.
         if let Err(error) = std::thread::Builder::new().name("ottla-upload".to_owned()).spawn(write) {
             self.pause_after(&error);
         }

@@ -36,11 +36,11 @@ pub(crate) enum Admission {
     Held(Duration),
 }
 
-/// The limits of connections, and the meters of how fast they come.
+/// The connection limits, and the meters for the connection rate.
 #[derive(Debug)]
 pub(crate) struct ConnectionLimits {
     configured: RwLock<Arc<Configured>>,
-    /// By listener; that without a name is of all listeners.
+    /// Keyed by listener name. The `None` entry covers all listeners together.
     rates: Mutex<HashMap<Option<String>, Rate>>,
     begun: Instant,
     forwarded: Arc<AtomicUsize>,
@@ -80,7 +80,7 @@ impl ConnectionLimits {
         *self.configured.write() = Arc::new(Configured::of(settings));
     }
 
-    /// Judges a new connection by how many are open: in all, on its listener, and from its address.
+    /// Admits or rejects a new connection based on how many are open: in total, on its listener, and from its address.
     pub(crate) fn admit(&self, listener: &str, address: IpAddr, open: OpenCounts) -> Admission {
         let configured = self.configured();
         let most = configured.number(None, "max.connections");
@@ -109,8 +109,8 @@ impl ConnectionLimits {
         Admission::Served
     }
 
-    /// Judges a forwarded connection, at either of its ends. These leave a quarter of the descriptors to the node's own
-    /// clients, so that the producers of the replicas cannot lock all groups out of the leader.
+    /// Admits or rejects a forwarded connection, at either end. A quarter of the file descriptors is kept for the
+    /// node's own clients, so that producers on replicas cannot lock all consumer groups out of the leader.
     pub(crate) fn admit_forwarded(&self, metrics: &Metrics) -> Option<ForwardedConnection> {
         let configured = self.configured();
         let others = self.forwarded.fetch_add(1, Relaxed);
@@ -132,7 +132,7 @@ impl ConnectionLimits {
         self.forwarded.load(Relaxed)
     }
 
-    /// Counts a connection that was accepted, and returns how long its listener accepts no further one.
+    /// Counts an accepted connection, and returns how long its listener should pause before accepting another.
     pub(crate) fn accept_pause(&self, listener: &str) -> Duration {
         let configured = self.configured();
         let now = self.begun.elapsed().as_secs_f64();
@@ -155,17 +155,17 @@ impl ConnectionLimits {
     }
 }
 
-/// Kafka's default of the limits, which limits nothing.
+/// Kafka's default for these limits, which means no limit.
 const UNLIMITED: usize = i32::MAX as usize;
 
-/// File descriptors that connections leave for the log, the runs, the bucket and HTTP, if the limit is four times that.
+/// The file descriptors reserved for the log, runs, the bucket and HTTP, capped at a quarter of the open file limit.
 const RESERVED_FILES: u64 = 1024;
 
 fn reserve(open_files: Option<u64>) -> u64 {
     open_files.map_or(RESERVED_FILES, |open_files| RESERVED_FILES.min(open_files / 4))
 }
 
-/// The file descriptors that the connections of clients leave to this process.
+/// The number of file descriptors that client connections may not use.
 pub(crate) fn reserved_files() -> usize {
     reserve(getrlimit(Resource::Nofile).current) as usize
 }
@@ -182,7 +182,7 @@ impl Configured {
         Configured {
             settings: settings.clone(),
             max_by_open_files: max_connections(getrlimit(Resource::Nofile).current),
-            // What is not legal was refused when it was set.
+            // An invalid value would have been rejected when it was set.
             of_addresses: connections_of_addresses(&text).unwrap_or_default(),
             windows: Windows { count, seconds: f64::from(seconds) },
         }
@@ -235,7 +235,7 @@ mod tests {
             ("max.connection.creation.rate", "2"),
             ("listener.name.out.max.connection.creation.rate", "1"),
         ]);
-        // Ten seconds of each rate may come at once.
+        // Each limit allows a burst of ten seconds' worth of connections.
         for _ in 0..10 {
             assert_eq!(limits.accept_pause("OUT"), Duration::ZERO);
         }

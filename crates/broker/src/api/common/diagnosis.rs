@@ -16,7 +16,7 @@ use ottla_wire::{ErrorCode, Text, Uuid};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The library of Ottla's own commands. They show aborted records only when a user asks for them.
+/// The client software name of Ottla's own commands, which show aborted records only when the user asks for them.
 const OWN_LIBRARY: &str = "ottla";
 /// The state machine waits for the observer's lock, so a large request is reported in parts.
 const ROWS_PER_REPORT: usize = 64;
@@ -41,7 +41,7 @@ pub(crate) fn request<'a>(
     }
 }
 
-/// Reports how long a step of a transaction has waited, if early acknowledgements could have spared it that.
+/// Reports how long a transaction step waited, if early acknowledgements could have avoided the wait.
 pub(crate) fn step_answered(ctx: &Context, transactional_id: &str, submitted: Instant) {
     let wait = submitted.elapsed();
     let settings = ctx.host.settings();
@@ -111,8 +111,8 @@ pub(crate) async fn check_ends(
     }
 }
 
-/// Reports a refusal if it is for an outdated epoch. The codes are the same after a timeout and after a newer producer
-/// has started, so the trace gets the cause.
+/// Reports a rejection caused by a stale epoch. The error codes are the same for a timeout and for fencing by a newer
+/// producer, so the cause is added to the trace.
 pub(crate) fn refusal(
     ctx: &Context,
     session: &Session,
@@ -214,7 +214,7 @@ pub(crate) fn fetched<'a>(
     }
     for (read, records) in delivered {
         let Some(aborted) = &records.plan.exposed else { continue };
-        // The read may have ended before its plan did.
+        // The read may have stopped before the end of its plan.
         let is_delivered = aborted.first_offset.0 < read.from.0.saturating_add_unsigned(records.offsets);
         if is_delivered && session.software().is_none_or(|[name, _]| name != OWN_LIBRARY) {
             let offsets = aborted.first_offset.0..aborted.marker_offset.0;

@@ -1,8 +1,8 @@
 //! Finds the resets of offsets among OffsetCommit requests, for the audit log and the history.
 //!
-//! An administrator commits without being a member of the group. So does a consumer that assigns its partitions itself,
-//! and the two requests are alike. Such a consumer commits often and only forwards. So a commit is logged if it moves
-//! an offset back, or if it does not continue a series of commits of its connection.
+//! An administrator commits without being a group member. So does a consumer with manually assigned partitions, and the
+//! two requests look the same. But such a consumer commits often and only moves forwards. So a commit is logged if it
+//! moves an offset backwards, or if it does not continue a series of commits on its connection.
 
 use crate::context::Context;
 use crate::host::HostError;
@@ -16,7 +16,7 @@ use ottla_wire::messages::OffsetCommitResponse;
 /// The offsets of a commit from outside the group, with those that it replaces.
 pub(crate) struct OffsetReset(Vec<TopicMoves>);
 
-/// It has a move for each partition of the request, and none if the topic is unknown.
+/// One move per partition in the request, or none if the topic is unknown.
 #[derive(Default)]
 struct TopicMoves {
     name: String,
@@ -52,7 +52,7 @@ impl OffsetReset {
         self.0.iter().flat_map(|topic| &topic.moves).all(|one| one.from <= Some(one.to))
     }
 
-    /// Logs the offsets that the response confirms, unless they are the progress of a consumer.
+    /// Logs the offsets that the response confirms, unless they are just a consumer's normal progress.
     pub(crate) fn log(mut self, session: &Session, group_id: &str, response: &OffsetCommitResponse) {
         for (topic, answer) in self.0.iter_mut().zip(&response.topics) {
             let mut codes = answer.partitions.iter().map(|partition| partition.error_code);

@@ -24,7 +24,7 @@ pub enum LocalRequestError {
     NoResponse(String),
 }
 
-/// Answers a request as one of this user.
+/// Handles a request on behalf of `user`.
 ///
 /// # Errors
 /// The request is not valid at the version, or the broker would have closed a client's connection.

@@ -24,7 +24,7 @@ const SUSPENSION_WAIT: Duration = Duration::from_secs(1);
 /// The most memory for the arrays of a Produce that is decoded only to see whether it may be repeated.
 const INSPECTION_MEMORY: usize = 64 << 10;
 
-/// Whether the node may begin a request again when it has taken over.
+/// Whether the node may restart a request after taking over as leader.
 pub(super) fn may_begin_again(request: &Bytes) -> bool {
     match row(request) {
         Some(row) if row.key == ApiKey::PRODUCE => {

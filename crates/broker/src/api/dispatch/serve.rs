@@ -20,7 +20,7 @@ use std::time::Duration;
 /// A producer waits for each of these before it continues its transaction.
 const TRANSACTION_STEPS: [ApiKey; 4] =
     [ApiKey::ADD_PARTITIONS_TO_TXN, ApiKey::ADD_OFFSETS_TO_TXN, ApiKey::TXN_OFFSET_COMMIT, ApiKey::END_TXN];
-/// A transaction that times out after a step or a Produce took this long may have waited for the broker.
+/// If a transaction times out after a step or a Produce took this long, the broker may be to blame.
 const SLOW_STEP: Duration = Duration::from_secs(1);
 
 /// The answer begins with the first poll, so that overlapping requests keep their order.
@@ -81,8 +81,7 @@ async fn judge_and_answer(request: Box<dyn AnyRequest>, call: &Call) -> AnyOutco
     request.authorize_and_answer(&call.ctx, &call.session, call.version).await
 }
 
-/// Replaces the errors of a refusal with the one that a test has injected. A response without any gets it in all its
-/// fields.
+/// Replaces a response's errors with the one that a test injected. If it has no errors, every error field is set.
 fn set_error(outcome: &mut AnyOutcome, injected: ErrorCode) {
     if let Outcome::Send(response) | Outcome::Charged(response, _) = outcome {
         let mut has_error = false;
@@ -115,7 +114,7 @@ pub(super) async fn finish(call: &Call, reply: Reply) -> Reply {
     reply
 }
 
-/// Notes the names in a request that is traced. Asks the shard for the names of topics that only have an id.
+/// Records the names in a traced request, and looks up the names of topics that are given only by id.
 async fn note_reply(ctx: &Context, reply: &Reply) {
     let Some(notes) = &ctx.notes else { return };
     notes.reach(Stage::Answered);

@@ -12,10 +12,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A placement takes time for each partition of the topic, so a search without a result is not repeated at every Fetch.
+/// Computing a placement takes time for every partition of the topic, so a failed search is not repeated on each Fetch.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Whether both the consumer and this node of a cluster name a zone, and not the same one.
+/// Whether this is a cluster node, and it and the consumer are configured with different zones.
 pub(super) fn is_elsewhere(ctx: &Context, rack: &str) -> bool {
     !rack.is_empty()
         && !matches!(ctx.role, Role::Single)
@@ -24,7 +24,7 @@ pub(super) fn is_elsewhere(ctx: &Context, rack: &str) -> bool {
 
 /// For each read, the node in the consumer's zone that should serve it instead.
 ///
-/// Every node could, but the Java client accepts only one that Metadata lists as a replica of the partition.
+/// Any node could serve it, but the Java client only accepts one that Metadata lists as a replica of the partition.
 pub(super) async fn preferred_replicas(
     ctx: &Context,
     session: &Session,
@@ -68,7 +68,7 @@ fn layout_of(shard: &Shard, topic: &TopicKey) -> Option<TopicLayout> {
     }
 }
 
-/// Replaces the records of each row that has a preferred replica, and counts those that remain.
+/// Redirects each row that has a preferred replica and drops its records. Counts the rest as cross-zone traffic.
 pub(super) fn redirect(ctx: &Context, rows: &mut [PartitionData], preferred: &[Option<i32>]) {
     for (row, preferred) in rows.iter_mut().zip(preferred) {
         if let Some(id) = preferred.filter(|_| row.error_code == 0) {

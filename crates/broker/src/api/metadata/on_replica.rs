@@ -9,7 +9,7 @@ use ottla_core::Shard;
 use ottla_core::catalog::OFFSETS_TOPIC;
 use ottla_wire::messages::MetadataRequest;
 
-/// The names that are looked up in one hold of the lock.
+/// The number of names to look up per lock acquisition.
 const NAMES_AT_ONCE: usize = 1000;
 
 /// A producer has a connection to the leader anyway, and its batches would queue behind the wait for a read index.
@@ -17,7 +17,7 @@ pub(in crate::api) fn is_faster_on_leader(session: &Session, request: &MetadataR
     session.has_upstream() && request.topics.is_some()
 }
 
-/// Call this after the read index.
+/// Call this after waiting for the read index.
 pub(in crate::api) async fn needs_leader(
     ctx: &Context,
     session: &Session,

@@ -29,14 +29,14 @@ use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{MutexGuard, oneshot};
 use tokio::time::Instant;
 
-/// A larger request does not wait for the rest of its window, which takes long to arrive.
+/// A larger request does not wait for the rest of the producer's in-flight window, which would be slow to arrive.
 const MAX_GATHERED_BYTES: usize = 256 << 10;
 
 /// Where the batches of a request go. Hold it until the request is answered.
 pub(crate) struct Route {
     /// Where to add the batches, if they go into an object.
     pub(super) uploads: Option<Arc<Uploads>>,
-    /// None if the client continues to send before the response.
+    /// `None` if the client keeps sending without waiting for the response.
     pub(super) waiter: Option<WriteWaiter>,
     has_response: bool,
     /// On the leader: until then, earlier batches of the producer may arrive through another node.
@@ -69,9 +69,9 @@ impl Route {
     pub(crate) fn choose(ctx: &Context, session: &Session, request: &ProduceRequest) -> Option<Route> {
         let uploads = match &ctx.role {
             Role::Single | Role::Resigned => return None,
-            // Without a response, the replica would not know when the number of the object may be closed.
+            // Without a response, the replica could not tell when it is safe to close the object's number.
             Role::Replica(route) => Some(&route.uploads).filter(|_| request.acks != 0),
-            // For the other forwarded requests, their replica has decided.
+            // For all other forwarded requests, the replica has already chosen the path.
             Role::Leader(uploads) => {
                 uploads.as_ref().filter(|_| session.replica_id().is_none() || request.acks == 0)
             }
@@ -140,7 +140,7 @@ impl Route {
             Box::pin(tokio::time::sleep_until(end)).await;
         }
         if let Some(earlier) = earlier {
-            // No request follows one that was dropped.
+            // If an earlier request was dropped, later ones must not be submitted.
             earlier.await.map_err(|_| AnswerError::ClientLeft)?;
         }
         // The client may have sent these batches and later ones again on another connection.
@@ -184,7 +184,7 @@ fn keyed(ctx: &Context, batches: &[ProduceBatch]) -> Option<Vec<KeyedBatch>> {
         let key = TopicPartition { topic: topic_id(ctx, &batch.topic)?, partition: batch.partition };
         (!batch.stamped).then(|| (key, batch.payload.clone()))
     };
-    // The codec of a topic may have made the batches larger.
+    // Recompression with the topic's codec may have made the batches larger.
     let bytes: usize = batches.iter().map(|batch| batch.payload.len()).sum();
     (1..=ottla_store::OBJECT_CAPACITY).contains(&bytes).then(|| batches.iter().map(keyed).collect())?
 }

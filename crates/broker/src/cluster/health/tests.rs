@@ -41,7 +41,7 @@ impl Node {
         None
     }
 
-    /// As [`Node::live`], on a replica that sees the log grow and nothing of the leader.
+    /// Like [`Node::live`], for a replica that sees the log grow but cannot reach the leader.
     fn live_cut_off(&mut self, seconds: u32) -> Option<FaultKind> {
         (0..seconds).find_map(|_| {
             let followed = Event::Followed { epoch: self.health.epoch, position: self.now.as_secs() + 1 };

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 impl Leader {
-    /// Serves a client of a replica like one of the leader's own that has authenticated.
+    /// Serves a replica's client as if it were one of the leader's own authenticated clients.
     pub(super) async fn serve_client(
         &self,
         mut stream: PeerStream,

@@ -24,7 +24,7 @@ impl Leader {
             subscription.update(&request.decode()?);
             let Subscription { known, wait, .. } = subscription;
             if wait.is_zero() {
-                // It returns only within the lease, so no other leader has acknowledged anything (C-16).
+                // This returns only while the lease is held, so no other leader has acknowledged anything (C-16).
                 host.confirm_leadership().await.map_err(io::Error::other)?;
             } else {
                 let watch =

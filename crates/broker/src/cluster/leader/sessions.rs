@@ -51,7 +51,7 @@ impl Leader {
         self.monitor.sessions.fetch_add(1, Relaxed);
         let host = &self.context.host;
         if let Some(declared) = declared {
-            // Where the log has the settings, the node has checked them itself.
+            // If the settings are stored in the log, the node has already checked them itself.
             if let Err(mismatch) = check_settings(std::slice::from_ref(&self.settings), &declared)
                 && declared.version == self.settings.version
             {

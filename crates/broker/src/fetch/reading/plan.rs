@@ -22,7 +22,7 @@ pub(crate) struct PartitionRead {
     pub(crate) from: Offset,
     /// The most bytes of records to read.
     pub(crate) max_bytes: u64,
-    /// The epoch that the client takes for the leader's; -1 if it names none.
+    /// The current leader epoch according to the client, or -1 if it sent none.
     pub(crate) leader_epoch: i32,
     /// The epoch of the last record that the client has; -1 if it names none.
     pub(crate) last_fetched_epoch: i32,
@@ -106,7 +106,7 @@ pub(super) type PartitionPlan = Result<(TopicPartition, ReadPlan), ReadError>;
 #[derive(Debug)]
 pub(super) struct Plans {
     pub(super) partitions: Vec<PartitionPlan>,
-    /// Bytes that could be read if each partition had only its own bound, counted up to `min_bytes`.
+    /// The bytes that could be read if only the per-partition limits applied, counted up to `min_bytes`.
     readable: u64,
 }
 
@@ -156,8 +156,8 @@ pub(super) fn clear(plan: &mut ReadPlan) {
     plan.most = 0;
 }
 
-/// The most aborted transactions that the plans of one read list. Later partitions get no records.
-const MAX_ABORTED: usize = 100_000;
+/// The limit on aborted transactions across the plans of one read. Beyond it, later partitions get no records.
+const MAX_ABORTED_TXNS: usize = 100_000;
 
 /// Plans the partitions of a read in order. The first batch of the first partition that has one is read whole, whatever
 /// its size (KIP-74).
@@ -204,7 +204,7 @@ impl Planner {
         }
         self.total += plan.bytes;
         self.aborted += plan.aborted.len();
-        self.left = if self.aborted > MAX_ABORTED { 0 } else { self.left.saturating_sub(plan.most) };
+        self.left = if self.aborted > MAX_ABORTED_TXNS { 0 } else { self.left.saturating_sub(plan.most) };
         Ok((at, plan))
     }
 

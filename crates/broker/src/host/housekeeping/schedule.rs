@@ -4,15 +4,16 @@
 use crate::host::snapshots::Snapshots;
 use ottla_types::Millis;
 
-/// A snapshot of more bytes is large.
-const LARGE: u64 = 1 << 20;
-/// Bytes of log for each byte of a large snapshot.
-const SPACING: u64 = 20;
-/// Bytes of log for each adopted batch: ten times its size in a snapshot. This also holds before the first snapshot.
+/// A snapshot above this size counts as large.
+const LARGE_SIZE_BYTES: u64 = 1 << 20;
+/// The log bytes between large snapshots, as a multiple of the snapshot size.
+const SPACING_FACTOR: u64 = 20;
+/// The log bytes between snapshots per adopted batch: ten times the size of its snapshot entry. This applies even
+/// before the first snapshot.
 const SPACING_PER_ADOPTED: u64 = 450;
-/// A node that starts downloads this many slots in about a second at 50 ms per request. One page lists them.
+/// A starting node downloads this many slots in about a second at 50 ms per request. They fit in one listing page.
 const MAX_REPLAYED_SLOTS: u64 = 1000;
-/// Writing this many bytes of a snapshot is worth sparing such a node one slot.
+/// It is worth writing this many snapshot bytes to save a starting node one slot download.
 const BYTES_PER_SLOT: u64 = 4096;
 /// The time between snapshots that free segments although the log has grown little.
 const FREEING_INTERVAL: Millis = Millis(10_000);
@@ -24,9 +25,9 @@ const IDLE_AFTER: Millis = Millis(30_000);
 pub(super) struct Progress {
     /// Bytes of the last snapshot; 0 before the first one of the process.
     pub(super) size: u64,
-    /// Bytes of log since it was begun.
+    /// The log bytes appended since that snapshot began.
     pub(super) grown: u64,
-    /// The slots among them, if each costs a node that starts a request.
+    /// The number of slots in those bytes, if a starting node needs a request for each.
     pub(super) slots: u64,
     pub(super) since_snapshot: Millis,
     pub(super) since_batch: Millis,
@@ -34,19 +35,19 @@ pub(super) struct Progress {
 }
 
 pub(super) fn is_large(snapshot_bytes: u64) -> bool {
-    snapshot_bytes > LARGE
+    snapshot_bytes > LARGE_SIZE_BYTES
 }
 
-/// The least time between two erasures that get snapshots of their own: a minute per MiB of a large snapshot. A topic
-/// that is purged every few seconds would otherwise have the whole index written as often.
+/// The minimum time between erasures that trigger their own snapshots: a minute per MiB of a large snapshot. Otherwise
+/// a topic that is purged every few seconds would cause the whole index to be written just as often.
 pub(super) fn erasure_interval(snapshot_bytes: u64) -> Millis {
-    Millis(if is_large(snapshot_bytes) { (snapshot_bytes * 60_000 / LARGE) as i64 } else { 0 })
+    Millis(if is_large(snapshot_bytes) { (snapshot_bytes * 60_000 / LARGE_SIZE_BYTES) as i64 } else { 0 })
 }
 
 impl Progress {
     /// Whether a snapshot should shorten the next replay.
     pub(super) fn is_due(&self, when: Snapshots) -> bool {
-        let is_spaced = !is_large(self.size) || self.grown >= SPACING * self.size;
+        let is_spaced = !is_large(self.size) || self.grown >= SPACING_FACTOR * self.size;
         let is_long = self.grown >= when.every.max(self.adopted_batches * SPACING_PER_ADOPTED);
         let is_late = self.since_snapshot >= when.after && self.grown > self.size;
         let has_many_slots = self.slots >= MAX_REPLAYED_SLOTS.max(self.size / BYTES_PER_SLOT);
@@ -57,8 +58,9 @@ impl Progress {
     pub(super) fn may_free(&self, is_urgent: bool) -> bool {
         let has_waited = self.since_snapshot >= FREEING_INTERVAL;
         if is_large(self.size) {
-            // A snapshot that is due anyway must not restart the wait again and again.
-            (has_waited || self.grown >= SPACING * self.size) && (is_urgent || self.since_batch >= IDLE_AFTER)
+            // Routine snapshots must not keep restarting the wait.
+            (has_waited || self.grown >= SPACING_FACTOR * self.size)
+                && (is_urgent || self.since_batch >= IDLE_AFTER)
         } else {
             has_waited || self.grown >= 2 * self.adopted_batches * SPACING_PER_ADOPTED
         }

@@ -9,12 +9,12 @@ use ottla_types::{Millis, TimestampType, TopicId};
 use ottla_wire::codec::{Compression, Level};
 use std::collections::BTreeMap;
 
-/// The requirements of a topic on the bytes of a batch.
+/// A topic's rules for the contents of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchRule {
     /// The largest batch, in bytes.
     pub(crate) max_bytes: i64,
-    /// The most bytes of a compressed batch's records when decompressed.
+    /// The maximum decompressed size of a batch's records, in bytes.
     pub(crate) max_decompressed: usize,
     /// The codec that batches are stored with; none to keep that of the producer.
     pub(crate) compression: Option<(Compression, Level)>,
@@ -22,7 +22,7 @@ pub(crate) struct BatchRule {
     pub(crate) needs_keys: bool,
     /// How far before and after the broker's clock a timestamp may be; none where the broker sets it.
     pub(crate) time_bounds: Option<(Millis, Millis)>,
-    /// What is checked of the schemas of records.
+    /// The schema validation to apply to records.
     pub(crate) validation: SchemaValidation,
     pub(crate) write_path: WritePath,
 }
@@ -90,7 +90,7 @@ impl BatchRules {
     }
 }
 
-/// The rule of topics without a configuration of their own, and the topics that differ.
+/// The default rule, and the rules of the topics that override it.
 #[derive(Debug)]
 struct Rules {
     default: BatchRule,

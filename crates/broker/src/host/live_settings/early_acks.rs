@@ -31,13 +31,13 @@ impl EarlyAcks {
     }
 
     pub(super) fn configure(&self, shard: &Shard) {
-        // The value was checked when it was given, though perhaps by a version with other limits.
+        // The value was validated when it was set, but possibly by a version with different limits.
         let pattern = shard.catalog().settings().early_ack_pattern();
         let pattern = pattern.inspect_err(|error| tracing::warn!(%error, "early acknowledgements are off"));
         *self.pattern.lock() = pattern.ok().flatten().map(Arc::new);
     }
 
-    /// Call this after each command for nodes. A leader that registers again may append no record.
+    /// Call this after every node command, because a leader that re-registers might not append a record.
     pub(in crate::host) fn note_level(&self, shard: &Shard) {
         self.is_available.store(shard.nodes().allows(EARLY_ACKS_LEVEL), Relaxed);
     }

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-/// The ranges that a turn installs.
+/// The maximum number of ranges to install per turn.
 const INSTALLS_PER_TURN: usize = 64;
 
 pub(super) struct RunningJob {
@@ -146,7 +146,7 @@ impl Rewriter {
         Some((id, InstallParts { installs: remaining.drain(..count).collect() }))
     }
 
-    /// If these were the last parts of a flush, returns how many bytes it has written in what time.
+    /// If these were the last parts of a flush, returns the bytes it wrote and how long it took.
     pub(in crate::host) fn installed(
         &mut self,
         now: Millis,
@@ -186,7 +186,7 @@ impl Rewriter {
             if let Stage::OnThread(thread) = job.stage
                 && thread.thread().id() != std::thread::current().id()
             {
-                // A thread that panicked has said so already.
+                // If the thread panicked, the panic has already been reported.
                 let _ = thread.join();
             }
         }

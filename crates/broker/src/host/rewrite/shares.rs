@@ -16,14 +16,14 @@ use ottla_types::{LogPosition, debug_check};
 use std::time::Duration;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
-/// The least memory for the keys of one share, in bytes. The keys of one batch must fit.
+/// The minimum memory for one share's keys, in bytes. The keys of one batch must fit.
 const MIN_KEY_BYTES: usize = 16 << 20;
 /// How often a thread checks whether its replica has finished, or the job must end.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// A replica gets this long for a flush that producers wait for, plus the time for its bytes at about 32 MB/s.
 const BASE_ALLOWANCE: Duration = Duration::from_millis(500);
 const BYTES_PER_MILLI: u64 = 32 << 10;
-/// While no producer waits, it gets this many times as long.
+/// Multiplies that allowance while no producer is waiting.
 const RELAXED_FACTOR: u32 = 60;
 
 /// The effect of one step of a job.
@@ -35,7 +35,7 @@ pub(super) enum Progress {
 }
 
 struct Share {
-    /// What this node does, unless a replica does it.
+    /// The local execution, used unless a replica does the work.
     execution: Execution,
     replica: Option<oneshot::Receiver<JobOutcome>>,
     result: Option<Result<JobResult, JobError>>,
@@ -56,8 +56,8 @@ impl Share {
         }
     }
 
-    /// Does one step of the share on this node, unless a replica has it and `is_overdue` is false. An overdue replica
-    /// continues too, and the first result counts. Returns false if it waits for the replica, or has ended.
+    /// Runs one step of the share locally, unless a replica has it and `is_overdue` is false. An overdue replica keeps
+    /// working too, and the first result wins. Returns false if the share is waiting for the replica or has finished.
     fn step(&mut self, is_overdue: bool) -> bool {
         self.look_at_replica();
         if self.result.is_some() || (self.replica.is_some() && !is_overdue) {
@@ -146,13 +146,13 @@ impl SharedJob {
     }
 
     pub(super) fn run(mut self) -> Result<JobResult, JobError> {
-        // The shares of replicas that fail are done one after another, because this node has memory for only one.
+        // Shares from failed replicas run sequentially, because this node only has memory for one of them.
         if !self.is_delegated
             && let Some((first, others)) = self.shares.split_first_mut()
         {
             std::thread::scope(|scope| {
                 for share in others {
-                    // A share that gets no thread is done below.
+                    // If the thread cannot be spawned, the loop below runs the share.
                     let thread = std::thread::Builder::new().name("ottla-rewrite".to_owned());
                     let _ = thread.spawn_scoped(scope, || share.run_here());
                 }

@@ -39,7 +39,7 @@ pub(crate) struct Delegation {
 }
 
 impl Workers {
-    /// A replica waits for a job, until the receiver is dropped.
+    /// Registers a replica as waiting for a job, until the receiver is dropped.
     pub(crate) fn next_job(&self) -> oneshot::Receiver<Delegation> {
         let (sender, receiver) = oneshot::channel();
         self.idle().push_back(sender);

@@ -1,7 +1,7 @@
 //! Decides whether a connection survives a takeover, and takes it apart if it does.
 //!
-//! It survives unless it is receiving a large request, or waits for one that must not run twice. The outcome of the
-//! latter is unknown, so the client must learn of it as after a crash.
+//! A connection survives unless it is receiving a large request, or has a pending request that must not run twice. The
+//! outcome of such a request is unknown, so the client has to handle it as it would a crash.
 
 use super::{CloseReason, Connection, ReadState};
 use crate::net::RequestHandler;
@@ -13,7 +13,8 @@ use std::task::{Context, Poll, Waker};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 
-/// The most bytes of whole requests that one connection takes along. No budget pays for them between the roles.
+/// The maximum bytes of complete requests that a connection carries into the next role. They are not charged to any
+/// budget in between.
 const MAX_KEPT_BYTES: usize = 128 << 10;
 
 impl<H, R, W> Connection<H, R, W>
