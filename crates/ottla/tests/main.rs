@@ -1,6 +1,7 @@
 //! The integration tests of this crate. They are one binary, because each further one would compile the same generic
 //! code and link the same libraries again. A new file in this directory needs a line here.
 
+mod broker_process;
 mod cli;
 mod client;
 mod cluster;

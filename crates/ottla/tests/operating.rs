@@ -6,14 +6,14 @@
 
 mod images;
 
+use crate::broker_process::BrokerProcess;
 use ottla::Broker;
 use ottla_client::{Client, Producer, ProducerOptions, Record};
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Lines};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
-use std::process::{Child, ChildStderr, Command, Stdio};
+use std::process::{ChildStderr, Command, Stdio};
 use std::time::Duration;
 
 /// A command line without quotes, which may begin with variables.
@@ -32,10 +32,9 @@ fn run(folder: &Path, line: &str) -> Result<String, String> {
     if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
 }
 
+/// A broker that logs JSON.
 struct Process {
-    child: Child,
-    /// The line on standard output.
-    banner: String,
+    process: BrokerProcess,
     log: Lines<BufReader<ChildStderr>>,
 }
 
@@ -45,15 +44,9 @@ impl Process {
     }
 
     fn start(mut command: Command) -> Process {
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let banner = BufReader::new(child.stdout.take().unwrap()).lines().next();
-        let mut log = BufReader::new(child.stderr.take().unwrap()).lines();
-        let banner = banner.ok_or_else(|| log.by_ref().collect::<Vec<_>>()).unwrap().unwrap();
-        Process { child, banner, log }
-    }
-
-    fn address_after(&self, words: &str) -> String {
-        self.banner.split_once(words).unwrap().1.split(',').next().unwrap().to_owned()
+        let mut process = BrokerProcess::start(command.stderr(Stdio::piped()));
+        let log = BufReader::new(process.child.stderr.take().unwrap()).lines();
+        Process { process, log }
     }
 
     /// Reads the log up to the next line with this text in its message.
@@ -63,15 +56,7 @@ impl Process {
     }
 
     fn terminate(&mut self) {
-        kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
-        assert!(self.child.wait().unwrap().success());
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        assert!(self.process.terminate().success());
     }
 }
 
@@ -95,9 +80,13 @@ fn the_variables_of_kafkas_image_start_a_broker() {
          KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1 KAFKA_CFG_DEFAULT_REPLICATION_FACTOR=3 KAFKA_LOG_DIRS=logs
          KAFKA_HEAP_OPTS=-Xmx1g KAFKA_NUM_PARTITION=2 OTTLA_LISTEM=x OTTLA_MEMORY=0",
     );
-    assert!(broker.banner.contains("HOST on") && !broker.banner.contains("CONTROLLER"), "{}", broker.banner);
+    assert!(
+        broker.process.banner.contains("HOST on") && !broker.process.banner.contains("CONTROLLER"),
+        "{}",
+        broker.process.banner
+    );
     assert!(folder.path().join("logs/identity").exists());
-    run(folder.path(), &format!("topic create t -b {}", broker.address_after("serves on "))).unwrap();
+    run(folder.path(), &format!("topic create t -b {}", broker.process.address_after("serves on "))).unwrap();
     broker.terminate();
     assert_eq!(broker.event("unknown environment")["variables"], "KAFKA_NUM_PARTITION, OTTLA_LISTEM");
     assert_eq!(
@@ -118,8 +107,8 @@ async fn the_log_systemd_and_the_health_check_follow_the_life_of_a_broker() {
         folder,
         &format!("OTTLA_MEMORY=yes OTTLA_LISTEN=0 NOTIFY_SOCKET={}", socket.display()),
     );
-    let address = broker.address_after("serves on ");
-    let health = format!("health --http {}", broker.address_after("http://"));
+    let address = broker.process.address_after("serves on ");
+    let health = format!("health --http {}", broker.process.address_after("http://"));
     assert_eq!(run(folder, &health).unwrap(), "ready\n");
     assert_eq!(broker.event("log recovered")["replayed_records"], 0);
     assert_eq!(broker.event("started")["address"], *address);
@@ -152,7 +141,7 @@ fn json_logs_have_no_character_that_a_terminal_acts_on() {
         "OTTLA_MEMORY=yes OTTLA_LISTEN=0 OTTLA_AUDIT_LOG=audit
          KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     );
-    let address = broker.address_after("serves on ");
+    let address = broker.process.address_after("serves on ");
     run(folder, &format!("group delete {name} -b {address}")).unwrap_err();
     broker.terminate();
     let log: Vec<String> = broker.log.by_ref().map(Result::unwrap).collect();
@@ -236,7 +225,11 @@ fn a_properties_file_of_any_name_sets_what_the_flags_set() {
     assert_eq!(text.lines().step_by(3).collect::<Vec<_>>(), expected);
     let mut broker = Process::serve(folder.path(), "OTTLA_CONFIG=server.conf");
     broker.terminate();
-    assert!(broker.banner.contains("pages at") && broker.banner.contains("memory"), "{}", broker.banner);
+    assert!(
+        broker.process.banner.contains("pages at") && broker.process.banner.contains("memory"),
+        "{}",
+        broker.process.banner
+    );
     assert!(folder.path().join("audit").exists());
     assert!(!broker.log.by_ref().any(|line| line.unwrap().contains("INFO")));
     let error = run(folder.path(), "config --set ottla.zone=a").unwrap_err();

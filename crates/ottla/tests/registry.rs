@@ -2,14 +2,15 @@
 //! slow.
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
+use crate::broker_process::BrokerProcess;
 use ottla::{Broker, StartError};
 use ottla_web::Standby;
-use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 const REGISTER: &str = "POST /subjects/s/versions";
@@ -58,7 +59,7 @@ impl Connection {
 
 /// `ottla serve`, which ends with SIGKILL.
 struct Process {
-    child: Child,
+    _process: BrokerProcess,
     url: String,
 }
 
@@ -68,17 +69,8 @@ impl Process {
         command
             .args(["serve", "--listen", "127.0.0.1:0", "--http", "off", "--log", "error", "--data"])
             .arg(folder);
-        let mut child = command.env("OTTLA_REGISTRY", "127.0.0.1:0").stdout(Stdio::piped()).spawn().unwrap();
-        let line = BufReader::new(child.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-        let url = line.split(", ").find_map(|part| part.strip_prefix("registry at ")).unwrap().to_owned();
-        Process { child, url }
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        let process = BrokerProcess::start(command.env("OTTLA_REGISTRY", "127.0.0.1:0"));
+        Process { url: process.address_after("registry at "), _process: process }
     }
 }
 
@@ -117,16 +109,12 @@ fn start_as_in_the_image(default_address: &str, flags: &[&str]) -> (String, Stri
     let variable = dockerfile.split_whitespace().find_map(|word| word.strip_suffix("=0.0.0.0:8081")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
     command.args(["serve", "--memory", "--listen", "127.0.0.1:0", "--http", "off"]).args(flags);
-    command.env(variable, default_address).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap();
-    let mut line = String::new();
-    let mut stdout = BufReader::new(child.stdout.take().unwrap());
-    stdout.read_line(&mut line).unwrap();
-    if !line.is_empty() {
+    let mut broker = BrokerProcess::spawn(command.env(variable, default_address).stderr(Stdio::piped()));
+    if broker.await_ready() {
         // After SIGTERM the broker flushes its log.
-        kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
+        broker.terminate();
     }
-    (line, String::from_utf8(child.wait_with_output().unwrap().stderr).unwrap())
+    (broker.banner.clone(), broker.read_log())
 }
 
 #[test]

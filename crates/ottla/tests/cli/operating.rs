@@ -1,10 +1,10 @@
 //! Quotas, the configuration of groups, log levels, nodes, and ACLs that would match nothing.
 
+use crate::broker_process::BrokerProcess;
 use crate::cli::{TestBroker, command, finish, run};
 use ottla::Broker;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
-use std::process::Child;
 
 fn with_authorizer() -> TestBroker {
     let builder = Broker::in_memory()
@@ -95,22 +95,10 @@ fn a_group_is_configured_also_before_it_exists() {
     assert_eq!(broker.column("group config", "value"), "earliest");
 }
 
-/// A process that ends with the test.
-struct Serve(Child);
-
-impl Drop for Serve {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[test]
 fn log_levels_change_what_the_broker_logs() {
-    let mut serve = Serve(command("", "serve --memory --listen 127.0.0.1:0 --http off").spawn().unwrap());
-    let mut banner = String::new();
-    BufReader::new(serve.0.stdout.as_mut().unwrap()).read_line(&mut banner).unwrap();
-    let address = banner.split([' ', ',']).find(|word| word.starts_with("127.0.0.1:")).unwrap();
+    let mut broker = BrokerProcess::start(&mut command("", "serve --memory --listen 127.0.0.1:0 --http off"));
+    let address = &broker.address().to_string();
     let ok = |line: &str| {
         let ended = run(address, line, "");
         assert_eq!(ended.status, 0, "{line}: {ended:?}");
@@ -130,7 +118,7 @@ fn log_levels_change_what_the_broker_logs() {
             .contains("Did you mean \"ottla_web\"?")
     );
     assert_eq!(run(address, "cluster log-levels --set loud", "").status, 2);
-    let log = BufReader::new(serve.0.stderr.take().unwrap()).lines().map(Result::unwrap);
+    let log = BufReader::new(broker.child.stderr.take().unwrap()).lines().map(Result::unwrap);
     let first = log.into_iter().find(|line| line.contains("topic created")).unwrap();
     assert!(first.contains("logged") && !first.contains("unlogged"), "{first}");
 }

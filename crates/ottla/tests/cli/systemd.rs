@@ -1,16 +1,16 @@
 //! What `ottla serve` tells systemd. e2e/bucket/systemd.py has the nodes of a cluster that works.
 
-use rustix::process::{Pid, Signal, kill_process};
+use crate::broker_process::BrokerProcess;
 use std::ffi::OsStr;
 use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::os::unix::net::UnixDatagram;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// `ottla serve`, and the socket that it notifies.
 struct Service {
-    child: Child,
+    process: BrokerProcess,
     socket: UnixDatagram,
 }
 
@@ -21,7 +21,7 @@ impl Service {
         command.args(["serve", "--listen", "127.0.0.1:0", "--http", "off"]).args(flags);
         command.env_clear().env("NOTIFY_SOCKET", name);
         command.env("AWS_ACCESS_KEY_ID", "ottla").env("AWS_SECRET_ACCESS_KEY", "ottla-secret");
-        Service { child: command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap(), socket }
+        Service { process: BrokerProcess::spawn(command.stderr(Stdio::null())), socket }
     }
 
     fn receive(&self) -> std::io::Result<String> {
@@ -41,16 +41,8 @@ impl Service {
     }
 
     fn terminate(&mut self) {
-        kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
-        self.child.wait().unwrap();
+        self.process.terminate();
         self.socket.set_nonblocking(true).unwrap();
-    }
-}
-
-impl Drop for Service {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

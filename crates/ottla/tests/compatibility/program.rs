@@ -1,13 +1,14 @@
 //! A build of `ottla`, and a broker of it as a child process.
 
+use crate::broker_process::BrokerProcess;
 use crate::compatibility::PATIENCE;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use std::ffi::OsString;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 /// No member leaves its group during a test, and the user `admin` may do all.
 const SETTINGS: [&str; 20] = [
@@ -80,26 +81,9 @@ impl Program {
         command.args(
             SETTINGS.iter().chain(&self.settings).chain(settings).map(|setting| format!("--set={setting}")),
         );
-        let mut process = Process(command.stdout(Stdio::piped()).spawn().unwrap());
-        let output = BufReader::new(process.0.stdout.take().unwrap());
-        let (sender, lines) = std::sync::mpsc::channel();
-        std::thread::spawn(move || {
-            output.lines().map_while(Result::ok).for_each(|line| drop(sender.send(line)))
-        });
-        let line = lines.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("no broker starts on {storage:?}"));
-        let address_after =
-            |text| line.split_once(text).unwrap().1.split(',').next().unwrap().parse().unwrap();
-        Server { address: address_after("serves on "), http: address_after("http://"), _process: process }
-    }
-}
-
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let process = BrokerProcess::start(&mut command);
+        let http = process.address_after("http://").parse().unwrap();
+        Server { address: process.address(), http, _process: process }
     }
 }
 
@@ -107,7 +91,7 @@ impl Drop for Process {
 pub(crate) struct Server {
     pub(crate) address: SocketAddr,
     pub(crate) http: SocketAddr,
-    _process: Process,
+    _process: BrokerProcess,
 }
 
 impl Server {

@@ -1,12 +1,11 @@
 //! Runs the broker binary for tests of faults.
 
+use crate::broker_process::BrokerProcess;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use std::fs::{self, File, OpenOptions};
-use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::mpsc;
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 /// Timeout of steps that normally take milliseconds.
@@ -14,7 +13,7 @@ pub(crate) const LONG: Duration = Duration::from_secs(60);
 
 /// A running broker; it and the command that wraps it are killed when this is dropped.
 pub(crate) struct Ottla {
-    child: Child,
+    process: BrokerProcess,
     folder: PathBuf,
     pub(crate) address: String,
 }
@@ -66,17 +65,13 @@ impl Ottla {
         // The value of the test runner would add folders to the search of the loader.
         command.env_remove("LD_LIBRARY_PATH");
         command.arg("--data").arg(folder).process_group(0);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(said).unwrap());
-        let mut child = command.spawn().unwrap();
-        let line = first_line(&mut child);
-        let mut ottla = Ottla { child, folder: folder.to_owned(), address: String::new() };
-        match line.strip_prefix("Ottla serves on ").and_then(|rest| rest.split_once(',')) {
-            Some((address, _)) => {
-                ottla.address = address.to_owned();
-                Ok(ottla)
-            }
-            None => Err(ottla.wait()),
+        let process = BrokerProcess::spawn(command.stderr(File::create(said).unwrap()));
+        let mut ottla = Ottla { process, folder: folder.to_owned(), address: String::new() };
+        if !ottla.process.await_ready() {
+            return Err(ottla.wait());
         }
+        ottla.address = ottla.process.address_after("serves on ");
+        Ok(ottla)
     }
 
     /// The process id of the broker itself, not of its wrapper.
@@ -87,7 +82,7 @@ impl Ottla {
 
     /// The result, if it has exited.
     pub(crate) fn ended(&mut self) -> Option<ExitedBroker> {
-        let status = self.child.try_wait().unwrap()?;
+        let status = self.process.child.try_wait().unwrap()?;
         Some(ExitedBroker { status, said: self.said() })
     }
 
@@ -151,28 +146,14 @@ impl Drop for Ottla {
         if let Ok(text) = fs::read_to_string(self.folder.join("lock"))
             && let Some(pid) = text.trim().parse().ok().and_then(Pid::from_raw)
             && !self.address.is_empty()
-            && matches!(self.child.try_wait(), Ok(None))
+            && matches!(self.process.child.try_wait(), Ok(None))
         {
             let _ = kill_process(pid, Signal::KILL);
         }
-        if let Some(group) = Pid::from_raw(self.child.id() as i32) {
+        if let Some(group) = Pid::from_raw(self.process.child.id() as i32) {
             let _ = kill_process_group(group, Signal::KILL);
         }
-        let _ = self.child.wait();
     }
-}
-
-/// The first line of standard output; empty if there is none. The rest is read and dropped, so that the broker never
-/// blocks.
-fn first_line(child: &mut Child) -> String {
-    let stdout = child.stdout.take().unwrap();
-    let (send, receive) = mpsc::channel();
-    std::thread::spawn(move || {
-        for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-            let _ = send.send(line);
-        }
-    });
-    receive.recv_timeout(LONG).unwrap_or_default()
 }
 
 /// The name of a new data folder in a temporary folder.

@@ -72,8 +72,9 @@ fn stop(mut broker: Process) {
 
 /// `listener` is empty for the first one.
 async fn connect(broker: &Process, listener: &str, properties: Properties) -> Result<Client, String> {
-    let address =
-        broker.address_after(&format!("{} on ", if listener.is_empty() { "serves" } else { listener }));
+    let address = broker
+        .process
+        .address_after(&format!("{} on ", if listener.is_empty() { "serves" } else { listener }));
     let properties = properties.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
     let security = Security::from_properties(&properties).unwrap();
     let options = Options { security, patience: Duration::from_secs(1), ..Options::default() };
@@ -192,7 +193,7 @@ async fn an_empty_advertised_host_is_the_name_of_the_machine() {
     for block in [BITNAMI, older] {
         let folder = tempfile::tempdir().unwrap();
         let broker = start(folder.path(), &[block, listeners]);
-        assert!(!broker.banner.contains("CONTROLLER"), "{}", broker.banner);
+        assert!(!broker.process.banner.contains("CONTROLLER"), "{}", broker.process.banner);
         assert_eq!(works(&broker, "", vec![]).await, ("localhost".into(), "abcdefghijklmnopqrstuv".into()));
         stop(broker);
     }

@@ -1,14 +1,13 @@
 //! What the operator sees of security: the audit log, log levels, warnings and metrics.
 
+use crate::broker_process::BrokerProcess;
 use crate::security::world::{AUTHORIZER, Authority, Client, PLAIN_USERS, builder, metric, store_user};
 use ottla_auth::scram::Mechanism;
 use ottla_wire::messages::{DeleteGroupsRequest, DescribeClusterRequest};
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use tempfile::TempDir;
 
 const LOGGERS: (i8, &str) = (8, "1");
@@ -23,7 +22,7 @@ const SECURED: [(&str, &str); 5] = [
 
 /// `ottla serve` with an audit file.
 pub(crate) struct Process {
-    child: Child,
+    process: BrokerProcess,
     pub(crate) address: SocketAddr,
     folder: TempDir,
 }
@@ -39,26 +38,16 @@ impl Process {
         command.args(["serve", "--memory", "--http", "off", "--audit-log", "audit"]).current_dir(&folder);
         command.args(SECURED.iter().chain(more).map(|(key, value)| format!("--set={key}={value}")));
         command.envs(variables.iter().copied());
-        command.stdout(Stdio::piped()).stderr(File::create(folder.path().join("stderr")).unwrap());
-        let mut child = command.spawn().unwrap();
-        let line = BufReader::new(child.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-        let address = line.split([' ', ',']).find_map(|word| word.parse().ok()).unwrap();
-        Process { child, address, folder }
+        command.stderr(File::create(folder.path().join("stderr")).unwrap());
+        let process = BrokerProcess::start(&mut command);
+        Process { address: process.address(), process, folder }
     }
 
     /// Stops the broker. Returns the events of the audit file, and standard error.
     pub(crate) fn stop(mut self) -> (Vec<Value>, String) {
-        kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
-        assert!(self.child.wait().unwrap().success());
+        assert!(self.process.terminate().success());
         let read = |name| fs::read_to_string(self.folder.path().join(name)).unwrap();
         (read("audit").lines().map(|line| serde_json::from_str(line).unwrap()).collect(), read("stderr"))
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -1,13 +1,13 @@
 //! The files of Java's client and of librdkafka, in the shapes that hosted services hand out, with the commands and
 //! with `tap`.
 
-use crate::security::tls_cases::{FILES, Process};
+use crate::security::tls_cases::FILES;
 use crate::security::world::{Client, PLAIN_USERS, store_user};
 use ottla::Broker;
 use ottla_auth::scram::Mechanism;
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 
 const SASL_SSL: usize = 1;
@@ -76,6 +76,16 @@ fn java_login(module: &str) -> String {
         "sasl.jaas.config=org.apache.kafka.common.security.{module} required \\\n  \
          username=\"alice\" \\\n  password=\"alice-secret\";\n"
     )
+}
+
+/// `ottla tap`, which is killed when this is dropped.
+struct Tap(Child);
+
+impl Drop for Tap {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }
 
 #[test]
@@ -200,7 +210,7 @@ fn the_tap_reads_the_same_stores_on_both_sides() {
         world.write("password", "store-secret\n")
     );
     let mut tap = ottla("other-ca.crt", &arguments);
-    let mut tap = Process(tap.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
+    let mut tap = Tap(tap.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
     let mut notes = BufReader::new(tap.0.stderr.take().unwrap()).lines().map(Result::unwrap);
     let first = notes.next().unwrap();
     let address = first.split([' ', ',']).find(|word| word.starts_with("127.0.0.1:")).unwrap();

@@ -1,7 +1,7 @@
 //! The console of a secured broker, seen through sockets: TLS, certificates, tokens, the audit log, and the address of
 //! the metrics.
 
-use crate::security::page::Running;
+use crate::broker_process::BrokerProcess;
 use crate::security::world::{
     AUTHORIZER, Authority, Client, Identity, PLAIN_USERS, builder, client_config, wait_until,
 };
@@ -12,9 +12,9 @@ use ottla::{Broker, Builder};
 use rustls::{ClientConnection, StreamOwned};
 use serde_json::Value;
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -248,7 +248,7 @@ fn metrics_with_an_address_of_their_own_need_a_right_at_the_console() {
 }
 
 /// `ottla serve` with the users of PLAIN. Returns its first line too.
-pub(crate) fn serve(flags: &[&str]) -> (Running, String) {
+pub(crate) fn serve(flags: &[&str]) -> (BrokerProcess, String) {
     let settings = [
         "listeners=SASL_PLAINTEXT://127.0.0.1:0",
         "sasl.enabled.mechanisms=PLAIN",
@@ -259,9 +259,9 @@ pub(crate) fn serve(flags: &[&str]) -> (Running, String) {
     .map(|setting| format!("--set={setting}"));
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
     command.args(["serve", "--memory", "--log", "error"]).args(flags).args(settings);
-    let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
-    let line = BufReader::new(child.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-    (Running { address: between(&line, "serves on ", ',').parse().unwrap(), child }, line)
+    let broker = BrokerProcess::start(&mut command);
+    let banner = broker.banner.clone();
+    (broker, banner)
 }
 
 #[test]
@@ -279,7 +279,7 @@ fn the_commands_read_health_and_metrics_of_a_secured_broker_without_its_console(
     };
     assert_eq!(run("health"), "ready\n");
     let login = "--sasl-mechanism PLAIN --sasl-user admin --sasl-password-file password";
-    let report = run(&format!("top --once --interval 100ms -b {} {login}", broker.address));
+    let report = run(&format!("top --once --interval 100ms -b {} {login}", broker.address()));
     assert!(report.contains("Metadata"), "{report}");
 }
 

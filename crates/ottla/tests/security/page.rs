@@ -1,12 +1,12 @@
 //! The set-ups of docs/guide/security.md, run as they are printed, but on free ports.
 
+use crate::broker_process::BrokerProcess;
 use crate::security::world::{Authority, Client, Identity};
 use ottla_auth::scram::Mechanism;
 use ottla_wire::messages::DescribeClusterRequest;
-use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 const PAGE: &str = include_str!("../../../../docs/guide/security.md");
 
@@ -21,21 +21,8 @@ fn commands(words: &str) -> Vec<Vec<String>> {
         .collect()
 }
 
-/// A broker of the binary, killed when dropped.
-pub(crate) struct Running {
-    pub(crate) child: Child,
-    pub(crate) address: SocketAddr,
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 /// Runs `ottla serve` with these arguments, on a free port.
-pub(crate) fn serve(arguments: &[String], folder: &Path) -> Running {
+pub(crate) fn serve(arguments: &[String], folder: &Path) -> BrokerProcess {
     let arguments = arguments.iter().skip(1).map(|argument| match argument.split_once('=') {
         Some((key @ ("listeners" | "advertised.listeners"), address)) => {
             let (address, _) = address.rsplit_once(':').unwrap();
@@ -45,17 +32,8 @@ pub(crate) fn serve(arguments: &[String], folder: &Path) -> Running {
         _ if argument.parse::<SocketAddr>().is_ok() => "127.0.0.1:0".to_owned(),
         _ => argument.clone(),
     });
-    let mut child = Command::new(env!("CARGO_BIN_EXE_ottla"))
-        .args(arguments)
-        .env("OTTLA_HTTP", "off")
-        .current_dir(folder)
-        .stdout(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut line = String::new();
-    BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-    let address = line.split(['\u{20}', ',']).nth(3).unwrap().replace("0.0.0.0", "127.0.0.1");
-    Running { address: address.parse().unwrap(), child }
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    BrokerProcess::start(command.args(arguments).env("OTTLA_HTTP", "off").current_dir(folder))
 }
 
 /// Whether a client may do everything on the cluster.
@@ -89,12 +67,12 @@ fn s_147_the_set_ups_of_the_page_run_as_printed() {
         client
     };
     let broker = serve(development, folder.path());
-    assert!(rules_the_cluster(log_in(Client::plain(broker.address))));
+    assert!(rules_the_cluster(log_in(Client::plain(broker.address()))));
     drop(broker);
     let broker = serve(production, folder.path());
-    assert!(rules_the_cluster(log_in(Client::encrypted(broker.address, &servers.pem(), None))));
+    assert!(rules_the_cluster(log_in(Client::encrypted(broker.address(), &servers.pem(), None))));
     let [list] = &commands("ottla topic list")[..] else { panic!("the page lists topics") };
-    let port = broker.address.port();
+    let port = broker.address().port();
     let list = list.iter().skip(1).map(|word| word.replace(":9092", &format!(":{port}")));
     let listed = Command::new(env!("CARGO_BIN_EXE_ottla")).args(list).current_dir(folder.path()).output();
     let listed = listed.unwrap();
@@ -102,7 +80,7 @@ fn s_147_the_set_ups_of_the_page_run_as_printed() {
     drop(broker);
     let broker = serve(certificates, folder.path());
     let client =
-        |name: &str| Client::encrypted(broker.address, &servers.pem(), Some(&clients.identity(name)));
+        |name: &str| Client::encrypted(broker.address(), &servers.pem(), Some(&clients.identity(name)));
     assert!(rules_the_cluster(client("admin")));
     assert!(!rules_the_cluster(client("alice")));
 }
@@ -119,5 +97,5 @@ fn the_certificates_that_the_page_creates_work() {
     let with_client_certificates = commands("ottla serve").pop().unwrap();
     let broker = serve(&with_client_certificates, folder.path());
     let admin = Identity { chain: read("admin.pem"), key: read("admin.key") };
-    assert!(rules_the_cluster(Client::encrypted(broker.address, &read("ca.pem"), Some(&admin))));
+    assert!(rules_the_cluster(Client::encrypted(broker.address(), &read("ca.pem"), Some(&admin))));
 }

@@ -184,7 +184,7 @@ fn s_42_the_binary_reads_its_certificates_again_at_sighup() {
     let line =
         "ottla serve --memory --set listeners=SSL://127.0.0.1:0 --set ssl.keystore.location=keystore.pem";
     let broker = serve(&line.split(' ').map(str::to_owned).collect::<Vec<_>>(), folder.path());
-    let served = |authority: &Authority| is_super_user(broker.address, &authority.pem(), None).is_some();
+    let served = |authority: &Authority| is_super_user(broker.address(), &authority.pem(), None).is_some();
     assert!(served(&old));
     // The file keeps its size, inode and time of modification, so the periodic check finds no change.
     let modified = fs::metadata(&file).unwrap().modified().unwrap();

@@ -1,5 +1,6 @@
 //! The stores, keys and certificates of e2e/tls/cases.tsv, with the binary as the broker and as the client.
 
+use crate::broker_process::BrokerProcess;
 use crate::security::world::{AUTHORIZER, Client, wait_until};
 use ottla::Broker;
 use ottla_test_support::tls_cases::{self as cases, Case, properties};
@@ -9,35 +10,21 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore};
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 
 pub(crate) const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../e2e/tls/files");
 
-/// Killed when dropped.
-pub(crate) struct Process(pub(crate) Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// Starts the broker of a case. Returns its port, unless it refuses to start.
-fn serve(case: &Case, folder: &Path) -> (Process, Option<u16>) {
+fn serve(case: &Case, folder: &Path) -> (BrokerProcess, Option<u16>) {
     let access = format!("authorizer.class.name={AUTHORIZER}\nsuper.users=User:CN=client\n");
     let listeners = "listeners=SSL://127.0.0.1:0\nadvertised.listeners=SSL://localhost:0\n";
     fs::write(folder.join("broker.properties"), properties(&case.broker) + &access + listeners).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
     command.args(["serve", "--memory", "--http", "off", "--config", "broker.properties"]).current_dir(folder);
-    command.stdout(Stdio::piped()).stderr(File::create(folder.join("log")).unwrap());
-    let mut broker = Process(command.spawn().unwrap());
-    let mut line = String::new();
-    BufReader::new(broker.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
-    let port = line.split([' ', ',', '\n']).find_map(|word| word.rsplit_once(':')?.1.parse().ok());
+    let mut broker = BrokerProcess::spawn(command.stderr(File::create(folder.join("log")).unwrap()));
+    let port = broker.await_ready().then(|| broker.address().port());
     (broker, port)
 }
 

@@ -1,20 +1,12 @@
 //! Metrics and health while the store is away, and while a node changes its role.
 
+use crate::broker_process::BrokerProcess;
 use crate::storage::world::World;
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
-
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 /// The status of a response. Waits until the address accepts connections.
 fn status(address: SocketAddr, path: &str) -> String {
@@ -42,11 +34,12 @@ fn the_address_of_the_metrics_answers_while_the_store_is_away() {
         let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let mut command = world.command(&format!("serve {place}"));
         let mut broker =
-            Process(command.env("OTTLA_METRICS", address.to_string()).stderr(Stdio::null()).spawn().unwrap());
+            BrokerProcess::spawn(command.env("OTTLA_METRICS", address.to_string()).stderr(Stdio::null()));
         let statuses = || ["/health", "/metrics", "/ready"].map(|path| status(address, path));
         assert_eq!(statuses(), ["200", "200", "503"], "{place}");
         drop(outage);
-        let banner = BufReader::new(broker.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        assert!(broker.await_ready());
+        let banner = &broker.banner;
         assert!(banner.contains(&format!("metrics at http://{address}")), "{banner}");
         assert_eq!(statuses(), ["200"; 3], "{place}");
         let _next_outage = gate.write().unwrap();

@@ -1,9 +1,10 @@
 //! Runs the binary in a temporary folder, with credentials for a mock of S3 and no other environment.
 
+use crate::broker_process::BrokerProcess;
 use ottla_test_support::s3::{self, Request, Response, Store};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
-use std::io::{BufRead, BufReader, Write};
+use std::io::Write;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -28,7 +29,7 @@ pub(crate) struct Outcome {
 
 /// A broker. Dropping it kills it.
 pub(crate) struct Serving {
-    child: Child,
+    process: BrokerProcess,
     pub(crate) address: String,
     log: PathBuf,
 }
@@ -85,14 +86,10 @@ impl World {
 
     pub(crate) fn serve(&self, flags: &str) -> Serving {
         let log = self.path("serve.log");
-        let mut child =
-            self.command(&format!("serve {flags}")).stderr(File::create(&log).unwrap()).spawn().unwrap();
-        let mut line = String::new();
-        BufReader::new(child.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
-        let address = line.trim_start_matches("Ottla serves on ").split(',').next().unwrap().to_owned();
-        let serving = Serving { child, address, log };
-        assert!(!serving.address.is_empty(), "{}", serving.log());
-        serving
+        let mut command = self.command(&format!("serve {flags}"));
+        let mut process = BrokerProcess::spawn(command.stderr(File::create(&log).unwrap()));
+        assert!(process.await_ready(), "{}", std::fs::read_to_string(&log).unwrap());
+        Serving { address: process.address_after("serves on "), process, log }
     }
 }
 
@@ -123,23 +120,13 @@ impl Serving {
 
     /// Waits until it exits with an error. Returns its log.
     pub(crate) fn await_failure(mut self) -> String {
-        let child = std::cell::RefCell::new(&mut self.child);
-        wait_until("the broker exits", || child.borrow_mut().try_wait().unwrap().is_some());
-        assert!(!self.child.wait().unwrap().success(), "{}", self.log());
+        assert!(!self.process.await_exit().success(), "{}", self.log());
         self.log()
     }
 
     /// Returns its log.
     pub(crate) fn stop(mut self) -> String {
-        terminate(&self.child);
-        assert!(self.child.wait().unwrap().success(), "{}", self.log());
+        assert!(self.process.terminate().success(), "{}", self.log());
         self.log()
-    }
-}
-
-impl Drop for Serving {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
