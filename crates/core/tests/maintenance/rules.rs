@@ -164,6 +164,19 @@ fn a_damaged_part_stops_only_the_compaction_of_its_own_partition() {
 }
 
 #[test]
+fn a_partition_that_is_due_again_waits_for_the_backoff() {
+    let mut host = Host::new(DISK, &[("log.cleaner.backoff.ms", "3600000")]);
+    host.create(1, 1, &[COMPACTED[0], COMPACTED[1], ("min.cleanable.dirty.ratio", "0")]);
+    for _ in 0..2 {
+        flushes(&mut host, 2, MIB);
+        host.pass(10 * MINUTE);
+        assert!(!is_clean(&host, 1, 0));
+        host.pass(HOUR);
+        assert!(is_clean(&host, 1, 0));
+    }
+}
+
+#[test]
 fn an_uncleanable_partition_is_tried_only_once() {
     let mut host = Host::new(DISK, &[]);
     host.create(1, 2, &COMPACTED);
