@@ -16,10 +16,11 @@ use std::sync::Arc;
 const ITEMS_PER_PIECE: usize = 4000;
 
 /// The states of a group, by Kafka's names.
-pub(crate) const GROUP_STATES: [GroupState; 6] = [
+pub(crate) const GROUP_STATES: [GroupState; 7] = [
     GroupState::Empty,
     GroupState::PreparingRebalance,
     GroupState::CompletingRebalance,
+    GroupState::NotReady,
     GroupState::Assigning,
     GroupState::Reconciling,
     GroupState::Stable,
@@ -148,7 +149,7 @@ impl ShardFigures {
                 .collect(),
             open_transactions: shard.transactions().open_count(),
             oldest_transaction_age_ms: ages.fold(0, i64::max),
-            now_ms: now.0,
+            now_ms: shard.wall(now).0,
             state_bytes: shard.state_bytes(),
             state_limit_bytes: shard.catalog().settings().memory.state,
             memory_limit_bytes: shard.catalog().settings().memory.limit,
@@ -260,5 +261,19 @@ impl ShardFigures {
         self.left_out -= offsets.len() + sums.len();
         self.offsets.extend(offsets);
         self.sums.extend(sums);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ottla_core::config::Settings;
+
+    #[test]
+    fn the_age_of_records_is_measured_by_the_wall_clock() {
+        let mut shard = Shard::new(Settings::default());
+        let now = Millis(100_000);
+        shard.set_wall_offset(now, Millis(-30_000));
+        assert_eq!(ShardFigures::totals(&shard, now).now_ms, 70_000);
     }
 }
