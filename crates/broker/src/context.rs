@@ -45,7 +45,7 @@ use registry::RegistryResources;
 use std::io;
 use std::sync::Arc;
 
-/// The parts of the broker that every API uses. It is built once, and copied only for a request that is traced.
+/// The parts of the broker that every API uses. It is built once, and ordinary requests do not copy it.
 #[derive(Clone, Debug)]
 pub struct Context {
     pub(crate) host: Host,

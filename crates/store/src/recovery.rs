@@ -150,8 +150,8 @@ pub struct TornGroup {
 }
 
 impl Log {
-    /// Opens the log, makes it if the location is empty, and passes every record to `replay`, rows of the snapshot
-    /// first. After an error, discard the state that `replay` built.
+    /// Opens the log, or creates it if the location is empty, and passes the snapshot's rows and the later records to
+    /// `replay`. After an error, discard the state that `replay` built.
     pub fn open(
         location: impl Into<Location>,
         options: Options,

@@ -25,7 +25,7 @@ pub(crate) fn with_wait_timer<F: Future>(answer: F) -> impl Future<Output = F::O
     WAIT.scope(Cell::default(), answer)
 }
 
-/// Waits for other clients: for their records, or for the members of a group. The time does not count as work.
+/// Waits for records, for the members of a group, or for the leader. The time does not count as work.
 pub(crate) async fn count_as_wait<F: Future>(wait: F) -> F::Output {
     let begun = Instant::now();
     let output = wait.await;
@@ -86,7 +86,7 @@ pub struct Metrics {
     pub accepted: Counter,
     /// Connections that ended.
     pub closed: Counter,
-    /// Connections that were closed at once because `max.connections` were open.
+    /// Connections that were closed at once because of a connection limit.
     pub turned_away: Counter,
     /// Rejections caused by the other client limits.
     pub limits: ReachedLimits,
@@ -189,7 +189,7 @@ pub struct SerialTimes {
 pub struct ApiMetrics {
     latency: Histogram,
     work: Histogram,
-    /// Nanoseconds that requests waited for records or for the members of a group.
+    /// Nanoseconds that requests waited for records, for the members of a group, or for the leader.
     pub wait_nanos: Counter,
     /// Bytes of requests, length prefixes included.
     pub bytes_in: Counter,
