@@ -36,7 +36,7 @@ fn main() {
             }
         }
     }
-    put("avro", "envelope", include_bytes!("../../e2e/registry/oracles/avro/schemas/envelope.avsc"));
+    schemas();
     conversations();
     logins();
     tokens();
@@ -111,6 +111,21 @@ fn names() {
         put("names", &format!("rules-{number}"), row[..2].join("\t").as_bytes());
     }
     put("names", "jaas", format!(r#"{PLAIN_MODULE} required user_a="x\"y" user_b=z;"#).as_bytes());
+}
+
+fn schemas() {
+    put("avro", "envelope", include_bytes!("../../e2e/registry/oracles/avro/schemas/envelope.avsc"));
+    put(
+        "protobuf",
+        "legacy",
+        include_bytes!("../../crates/registry-formats/tests/protobuf/fixtures/legacy.proto"),
+    );
+    let order = r##"{"type":"object","required":["id"],"additionalProperties":false,"properties":{
+        "id":{"type":"integer","minimum":1},"state":{"enum":["new","paid"]},
+        "notes":{"type":"array","maxItems":3,"items":{"$ref":"#/definitions/note"}}},
+        "definitions":{"note":{"oneOf":[{"type":"null"},{"type":"string","maxLength":9}]}}}"##;
+    let payload = r#"{"id":7,"state":"paid","notes":["fragile",null]}"#;
+    put("json_schema", "order", [order, order, payload].join("\0").as_bytes());
 }
 
 fn put(target: &str, name: &str, seed: &[u8]) {

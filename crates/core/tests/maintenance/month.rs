@@ -74,6 +74,9 @@ impl Case {
             if is_due(self.erasure_interval) {
                 host.erase();
             }
+            if is_due(DAY) {
+                println!("day {} of {DAYS}: {} runs", elapsed / DAY, host.store.files.len());
+            }
             if is_due(7 * DAY) {
                 host.restart();
                 // A restart loses the running flush, and producers have to reconnect. Without this pause they would
