@@ -37,7 +37,7 @@ pub struct Server {
     _handshakes: Option<HandshakeThread>,
 }
 
-/// The connections of a replica that takes over, for each listener. Dropping them resets them.
+/// The connections of a replica between two roles, for each listener. Dropping them resets them.
 #[derive(Debug, Default)]
 pub struct KeptConnections(Vec<Vec<KeptConnection<ListedSession>>>);
 
@@ -135,7 +135,7 @@ impl Server {
         self.context.listeners.iter().for_each(|served| served.reload(true));
     }
 
-    /// Ends the server of a replica, and returns the connections that the node can continue to serve as the leader.
+    /// Ends the server of a replica, and returns the connections that the node can still serve in its next role.
     /// They do not need this runtime.
     pub async fn suspend(mut self) -> KeptConnections {
         let suspensions =

@@ -1,24 +1,22 @@
 //! A broker in this process: it is started from a configuration and stops when it is dropped.
 
+mod expiring;
+mod roles;
 mod testing;
 
 use crate::config::{Config, Durability, Http, Storage};
 use crate::error::{BrokerFailure, StartError};
 use crate::node::{Node, stand_by};
 use crate::sockets::{HttpSockets, Sockets};
-use crate::storage::{Environment, NodeHost, start_host};
-use ottla_broker::{FaultKind, Faults, KeptConnections, Loggers, NodeFault, Server};
+use crate::storage::{Environment, start_host};
+use expiring::Expiring;
+use ottla_broker::{Faults, Loggers, Server};
+use roles::{RoleStart, next_role};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::Duration;
 
-const LOG_TARGET: &str = "ottla::broker";
 /// A test suite runs many brokers at once, so their thread counts do not scale with the machine's cores.
 const EMBEDDED_CORES: usize = 2;
-/// How long a leader waits after a handover, so that another node can claim the log first.
-const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
-/// The pause between attempts to reach the bucket when a node rejoins its cluster.
-const REJOIN_PAUSE: Duration = Duration::from_secs(1);
 
 /// A running broker. Dropping it stops it: connections are closed, and everything acknowledged is durable.
 #[derive(Debug)]
@@ -63,8 +61,8 @@ impl Broker {
         let sockets = Some(sockets).filter(|_| !config.is_cluster());
         let environment = Environment::default();
         let _standby = stand_by(config, &http, &environment.health)?;
-        let (host, sockets) = open(config, &environment, sockets, &http)?;
-        Broker::serve(config.clone(), environment, Faults::default(), RoleStart::new(host, sockets))
+        let start = RoleStart::new(config, start_host(config, &environment)?, sockets, http)?;
+        Broker::serve(config.clone(), environment, Faults::default(), start)
     }
 
     /// Starts serving an open log. If a replica's role ends before it has joined the cluster, it moves on to the next.
@@ -78,13 +76,12 @@ impl Broker {
             let RoleStart { host, sockets, connections } = start;
             let node = Node::start(&config, &sockets, host, &faults, &environment)?;
             if let Some(server) = &node.server {
-                server.adopt(connections);
+                server.adopt(connections.and_then(Expiring::take).unwrap_or_default());
                 let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
                 let addresses = names.zip(Server::local_addrs(server)).collect();
                 return Ok(Broker { config, addresses, sockets, environment, faults, node });
             }
-            drop(connections);
-            start = next_role(&config, &environment, node, sockets)?;
+            start = next_role(&config, &environment, node, sockets, connections)?;
         }
     }
 
@@ -160,16 +157,16 @@ impl Broker {
         self.node.server.as_ref().is_some_and(|server| server.context().is_replica())
     }
 
-    /// Starts the node in its next role. A replica that has taken over keeps its Kafka connections. A leader cuts them,
-    /// and discards its state (C-15). While the bucket is unavailable, this waits, and HTTP reports that the node is
-    /// not ready.
+    /// Starts the node in its next role. A healthy replica keeps its Kafka connections. A leader cuts them, and
+    /// discards its state (C-15). While the bucket is unavailable, this waits, and HTTP reports that the node is not
+    /// ready.
     ///
     /// # Errors
     /// As for [`Broker::start`].
     pub fn into_next_role(self) -> Result<Broker, StartError> {
         let Broker { config, sockets, environment, faults, node, .. } = self;
         let _standby = stand_by(&config, &sockets.http, &environment.health)?;
-        let start = next_role(&config, &environment, node, sockets)?;
+        let start = next_role(&config, &environment, node, sockets, None)?;
         Broker::serve(config, environment, faults, start)
     }
 
@@ -191,77 +188,6 @@ impl Broker {
         let failure = self.node.failure.borrow().clone().filter(|_| !has_next_role);
         failure.map_or(Ok(()), |why| Err(BrokerFailure(why)))
     }
-}
-
-/// What a node begins a role with.
-struct RoleStart {
-    host: NodeHost,
-    sockets: Sockets,
-    connections: KeptConnections,
-}
-
-impl RoleStart {
-    fn new(host: NodeHost, sockets: Sockets) -> RoleStart {
-        RoleStart { host, sockets, connections: KeptConnections::default() }
-    }
-}
-
-/// Ends a node's current role. If it has taken over, it keeps its state and all sockets. Otherwise it keeps only the
-/// HTTP sockets.
-fn next_role(
-    config: &Config,
-    environment: &Environment,
-    mut node: Node,
-    mut sockets: Sockets,
-) -> Result<RoleStart, StartError> {
-    let fault = environment.health.reason_to_yield();
-    let hands_over = !node.follows() && fault.as_ref().is_some_and(|fault| fault.kind != FaultKind::Deposed);
-    let http = std::mem::take(&mut sockets.http);
-    // Closing the log takes many seconds if the bucket is unreachable. Clients must not wait for that, or connect in
-    // the meantime.
-    let sockets = Some(sockets).filter(|_| node.follows() && fault.is_none());
-    if sockets.is_none() {
-        node.release_clients();
-    }
-    let successor = node.into_successor();
-    environment.health.stand_by(None);
-    if let Some((host, connections)) = successor {
-        let sockets = sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.stop())?;
-        return Ok(RoleStart { host, sockets: Sockets { http, ..sockets }, connections });
-    }
-    drop(sockets);
-    if hands_over {
-        std::thread::sleep(HAND_OVER_PAUSE);
-    }
-    loop {
-        match open(config, environment, None, &http) {
-            Err(error @ StartError::Bucket { .. }) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot rejoin the cluster; retrying");
-                // Clock skew also fails the probe, so keep reporting the clock as the fault rather than the bucket.
-                let kind = environment
-                    .health
-                    .fault()
-                    .map(|fault| fault.kind)
-                    .filter(|kind| *kind == FaultKind::Clock);
-                environment.health.stand_by(Some(NodeFault::new(kind.unwrap_or(FaultKind::Bucket), error)));
-                std::thread::sleep(REJOIN_PAUSE);
-            }
-            opened => return opened.map(|(host, sockets)| RoleStart::new(host, sockets)),
-        }
-    }
-}
-
-/// Opens the log. If `sockets` is `None`, binds new ones afterwards.
-fn open(
-    config: &Config,
-    environment: &Environment,
-    sockets: Option<Sockets>,
-    http: &HttpSockets,
-) -> Result<(NodeHost, Sockets), StartError> {
-    let http = http.try_clone().map_err(|source| StartError::System { what: "a socket", source })?;
-    let host = start_host(config, environment)?;
-    let sockets = sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.stop())?;
-    Ok((host, Sockets { http, ..sockets }))
 }
 
 impl Builder {

@@ -10,7 +10,7 @@ use ottla_broker::{
     NodeHealth, NodeOptions, ServedListener, Server, Trace,
 };
 use ottla_core::config::Settings;
-use ottla_store::LogReader;
+use ottla_store::{LogReader, OpenError};
 use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -23,9 +23,9 @@ use tokio::task::JoinSet;
 const LOG_TARGET: &str = "ottla::node";
 /// How long shutdown waits for in-flight disk reads, which keep the data directory locked.
 const READS_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long new connections are kept waiting while a node joins its cluster. This is long enough for a takeover,
-/// because franz-go fails its records if a broker listed in Metadata closes a new connection.
-const JOIN_PATIENCE: Duration = Duration::from_secs(10);
+/// How long clients are kept waiting while a node joins its cluster or changes its role. This is long enough for a
+/// takeover, because franz-go fails its records if a broker listed in Metadata closes a new connection.
+pub(crate) const JOIN_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a stopped leader keeps responding with `NOT_COORDINATOR`. An Apache Kafka broker does so for up to one
 /// heartbeat (2 s). A transactional kafka-python 3 producer hangs if its coordinator refuses connections instead.
 const RESIGNED_TIME: Duration = Duration::from_secs(2);
@@ -147,17 +147,21 @@ impl Node {
         self.server = None;
     }
 
-    /// Ends the node. If it has taken over, returns the host of the leader and the connections of its clients.
-    pub(crate) fn into_successor(mut self) -> Option<(NodeHost, KeptConnections)> {
-        let replica = self.server.take_if(|server| server.context().is_replica());
-        let connections = replica.map(|server| self.block_on(server.suspend())).unwrap_or_default();
+    /// Stops serving, and returns the connections that can resume in the next role. `None` if the node was not serving
+    /// as a replica.
+    pub(crate) fn suspend_clients(&mut self) -> Option<KeptConnections> {
+        let server = self.server.take_if(|server| server.context().is_replica())?;
+        Some(self.block_on(server.suspend()))
+    }
+
+    /// Ends the node. If it has taken over, returns the host of the leader.
+    pub(crate) fn into_successor(mut self) -> Option<NodeHost> {
         #[cfg(feature = "http")]
         if let Some(web) = self.web.take() {
             self.block_on(web.drain(ottla_web::DRAIN_LIMIT));
         }
         self.kill();
-        let leader = NodeHost::Cluster(ClusterHost::Leader(self.successor.take()?), self.key.take()?);
-        Some((leader, connections))
+        Some(NodeHost::Cluster(ClusterHost::Leader(self.successor.take()?), self.key.take()?))
     }
 
     #[cfg(feature = "http")]
@@ -246,6 +250,9 @@ impl Node {
             HostThread::Timers(timers) => drop(timers.join()),
             HostThread::Follower(follower) => match follower.join() {
                 Ok(Ok(successor)) => self.successor = successor,
+                Ok(Err(host::StartError::Log(OpenError::Outdated))) => {
+                    tracing::info!(target: LOG_TARGET, "loading a newer snapshot")
+                }
                 Ok(Err(error)) => tracing::warn!(target: LOG_TARGET, %error, "the replica has stopped"),
                 // The panic was reported when it happened.
                 Err(_) => {}

@@ -1,4 +1,4 @@
-//! A replica that takes over keeps the connections of its clients (decision 65).
+//! A replica that takes over, or that reloads its state, keeps the connections of its clients (decision 65).
 //!
 //! The node gets a new runtime and a new context for its new role. In between, a connection exists only as a
 //! [`KeptConnection`]: its socket, who the client is, and the bytes of the requests that have no response yet.

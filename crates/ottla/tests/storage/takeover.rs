@@ -1,10 +1,18 @@
 //! The connections of clients while the leader of a secured cluster changes.
 
 use crate::security::world::{AUTHORIZER, Authority, Client, PLAIN_USERS};
-use crate::storage::world::{Serving, World};
+use crate::storage::world::{Serving, World, wait_until};
+use ottla_test_support::s3::Response;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::{CreateTopicsRequest, MetadataRequest};
+use rustix::process::Signal;
+use std::io::ErrorKind;
+use std::net::TcpStream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+const RELOADING: &str = "loading a newer snapshot";
 
 struct Cluster {
     world: World,
@@ -14,7 +22,10 @@ struct Cluster {
 
 impl Cluster {
     fn new(protocol: &str) -> Cluster {
-        let world = World::new();
+        Cluster::in_world(World::new(), protocol)
+    }
+
+    fn in_world(world: World, protocol: &str) -> Cluster {
         let authority = Authority::new("authority");
         let identity = authority.identity("node");
         std::fs::write(world.path("node.pem"), identity.key + &identity.chain).unwrap();
@@ -32,6 +43,15 @@ impl Cluster {
 
     fn node(&self) -> Serving {
         self.world.serve("--bucket s3://events/s --config server.properties")
+    }
+
+    /// Pauses a replica while another node takes over and writes a snapshot, as if the replica had lost the race.
+    fn leave_behind(&self, replica: &Serving, leader: Serving) {
+        replica.signal(Signal::STOP);
+        drop(leader);
+        let winner = self.node();
+        assert_eq!(self.log_in(&winner.address, "admin").call(&create("missed"), 7).topics[0].error_code, 0);
+        winner.stop();
     }
 
     fn connect(&self, address: &str) -> Client {
@@ -84,4 +104,52 @@ fn a_replica_that_takes_over_keeps_its_connections_and_their_logins() {
         let refused = anonymous.try_call(&create("d"), 7);
         assert!(refused.iter().all(|response| response.topics[0].error_code != 0), "{protocol}");
     }
+}
+
+#[test]
+fn a_replica_that_reloads_its_state_keeps_its_port_and_its_connections() {
+    for (protocol, has_leader) in [("SASL_SSL", true), ("SASL_PLAINTEXT", false)] {
+        let cluster = Cluster::new(protocol);
+        let leader = cluster.node();
+        let replica = cluster.node();
+        let mut admin = cluster.log_in(&replica.address, "admin");
+        let mut alice = cluster.log_in(&replica.address, "alice");
+        cluster.leave_behind(&replica, leader);
+        let _leader = has_leader.then(|| cluster.node());
+
+        replica.signal(Signal::CONT);
+        wait_until("the replica reloads", || replica.log().contains(RELOADING));
+
+        let mut newcomer = cluster.log_in(&replica.address, "admin");
+        assert_eq!(newcomer.call(&create("a"), 7).topics[0].error_code, 0, "{protocol}");
+        let duplicate = admin.call(&create("missed"), 7).topics[0].error_code;
+        assert_eq!(duplicate, ErrorCode::TOPIC_ALREADY_EXISTS.0, "{protocol}");
+        let denied = alice.call(&create("b"), 7).topics[0].error_code;
+        assert_eq!(denied, ErrorCode::TOPIC_AUTHORIZATION_FAILED.0, "{protocol}");
+    }
+}
+
+#[test]
+fn a_replica_that_cannot_reload_its_state_releases_its_clients() {
+    let is_failing = Arc::new(AtomicBool::new(false));
+    let fails = Arc::clone(&is_failing);
+    let world = World::with_store(move |request, store| {
+        if request.key.contains("snap/") && fails.load(Ordering::Relaxed) {
+            return Response::error(503, "SlowDown");
+        }
+        store.answer(&request)
+    });
+    let cluster = Cluster::in_world(world, "SASL_PLAINTEXT");
+    let leader = cluster.node();
+    let replica = cluster.node();
+    let mut admin = cluster.log_in(&replica.address, "admin");
+    cluster.leave_behind(&replica, leader);
+    is_failing.store(true, Ordering::Relaxed);
+
+    replica.signal(Signal::CONT);
+    wait_until("the replica reloads", || replica.log().contains(RELOADING));
+
+    let error = admin.try_call(&create("a"), 7).unwrap_err();
+    assert!(matches!(error.kind(), ErrorKind::ConnectionReset | ErrorKind::BrokenPipe), "{error}");
+    wait_until("the port is closed", || TcpStream::connect(&replica.address).is_err());
 }

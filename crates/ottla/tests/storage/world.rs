@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tempfile::TempDir;
+use tempfile::{TempDir, TempPath};
 
 /// Only a failing test waits this long.
 const PATIENCE: Duration = Duration::from_secs(300);
@@ -31,7 +31,7 @@ pub(crate) struct Outcome {
 pub(crate) struct Serving {
     process: BrokerProcess,
     pub(crate) address: String,
-    log: PathBuf,
+    log: TempPath,
 }
 
 impl World {
@@ -85,7 +85,7 @@ impl World {
     }
 
     pub(crate) fn serve(&self, flags: &str) -> Serving {
-        let log = self.path("serve.log");
+        let log = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         let mut command = self.command(&format!("serve {flags}"));
         let mut process = BrokerProcess::spawn(command.stderr(File::create(&log).unwrap()));
         assert!(process.await_ready(), "{}", std::fs::read_to_string(&log).unwrap());
@@ -114,7 +114,11 @@ pub(crate) fn wait_until(what: &str, holds: impl Fn() -> bool) {
 }
 
 impl Serving {
-    fn log(&self) -> String {
+    pub(crate) fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.process.child), signal).unwrap();
+    }
+
+    pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap()
     }
 

@@ -1,0 +1,98 @@
+//! Takes a cluster node from one role to the next, and decides which sockets and connections it keeps (decision 65).
+
+use super::expiring::Expiring;
+use crate::config::Config;
+use crate::error::StartError;
+use crate::node::{JOIN_PATIENCE, Node};
+use crate::sockets::{HttpSockets, Sockets};
+use crate::storage::{Environment, NodeHost, start_host};
+use ottla_broker::{FaultKind, KeptConnections, NodeFault};
+use std::time::Duration;
+
+const LOG_TARGET: &str = "ottla::broker";
+/// How long a leader waits after a handover, so that another node can claim the log first.
+const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
+/// The pause between attempts to reach the bucket when a node rejoins its cluster.
+const REJOIN_PAUSE: Duration = Duration::from_secs(1);
+
+/// What a node begins a role with.
+pub(super) struct RoleStart {
+    pub(super) host: NodeHost,
+    pub(super) sockets: Sockets,
+    /// They are reset if the node takes too long to serve again, so that their clients try another node.
+    pub(super) connections: Option<Expiring<KeptConnections>>,
+}
+
+impl RoleStart {
+    /// Binds new sockets if `sockets` is `None`.
+    pub(super) fn new(
+        config: &Config,
+        host: NodeHost,
+        sockets: Option<Sockets>,
+        http: HttpSockets,
+    ) -> Result<RoleStart, StartError> {
+        let sockets = sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.stop())?;
+        Ok(RoleStart { host, sockets: Sockets { http, ..sockets }, connections: None })
+    }
+}
+
+/// Ends a node's current role. A healthy replica keeps its sockets and connections, whether it has taken over or must
+/// reload its state. Any other node keeps only the HTTP sockets.
+///
+/// `unserved` holds the connections from the previous role, if the current one ended before it could serve them.
+pub(super) fn next_role(
+    config: &Config,
+    environment: &Environment,
+    mut node: Node,
+    mut sockets: Sockets,
+    unserved: Option<Expiring<KeptConnections>>,
+) -> Result<RoleStart, StartError> {
+    let fault = environment.health.reason_to_yield();
+    let hands_over = !node.follows() && fault.as_ref().is_some_and(|fault| fault.kind != FaultKind::Deposed);
+    let http = std::mem::take(&mut sockets.http);
+    let (sockets, connections) = if node.follows() && fault.is_none() {
+        let suspended = node.suspend_clients().map(|connections| Expiring::new(connections, JOIN_PATIENCE));
+        (Some(sockets), suspended.or(unserved))
+    } else {
+        // Closing the log takes many seconds if the bucket is unreachable. Clients must not wait for that, or connect
+        // in the meantime.
+        drop((sockets, unserved));
+        node.release_clients();
+        (None, None)
+    };
+    let successor = node.into_successor();
+    environment.health.stand_by(None);
+    let (host, sockets) = match successor {
+        Some(leader) => (leader, sockets),
+        None => {
+            if hands_over {
+                std::thread::sleep(HAND_OVER_PAUSE);
+            }
+            let sockets = sockets.map(|sockets| Expiring::new(sockets, JOIN_PATIENCE));
+            (reload(config, environment)?, sockets.and_then(Expiring::take))
+        }
+    };
+    // A connection's login refers to the users of its listener, so it must not outlive that listener.
+    let connections = connections.filter(|_| sockets.is_some());
+    Ok(RoleStart { connections, ..RoleStart::new(config, host, sockets, http)? })
+}
+
+/// Replays the log from the newest snapshot. While the bucket is unavailable, this waits.
+fn reload(config: &Config, environment: &Environment) -> Result<NodeHost, StartError> {
+    loop {
+        match start_host(config, environment) {
+            Err(error @ StartError::Bucket { .. }) => {
+                tracing::warn!(target: LOG_TARGET, %error, "cannot rejoin the cluster; retrying");
+                // Clock skew also fails the probe, so keep reporting the clock as the fault rather than the bucket.
+                let kind = environment
+                    .health
+                    .fault()
+                    .map(|fault| fault.kind)
+                    .filter(|kind| *kind == FaultKind::Clock);
+                environment.health.stand_by(Some(NodeFault::new(kind.unwrap_or(FaultKind::Bucket), error)));
+                std::thread::sleep(REJOIN_PAUSE);
+            }
+            started => return started,
+        }
+    }
+}
