@@ -14,7 +14,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-BINARY = os.environ.get("OTTLA_BINARY", Path(__file__).resolve().parent.parent / "target/debug/ottla")
+DEBUG_BUILD = Path(__file__).resolve().parent.parent / "target/debug"
+BINARY = os.environ.get("OTTLA_BINARY", DEBUG_BUILD / "ottla")
 # A limit for a command that hangs; no check depends on it.
 TIMEOUT_SECONDS = 120
 ENVIRONMENT = {"TERM": "xterm", "NO_COLOR": "1"}
@@ -22,9 +23,9 @@ ENTER_SCREEN, LEAVE_SCREEN, ERASE_LINE = b"\x1b[?1049h", b"\x1b[?1049l", b"\x1b[
 
 
 @contextlib.contextmanager
-def process(arguments, **streams):
+def process(arguments, program=BINARY, **streams):
     # In a session of its own, a command cannot open the terminal of the developer.
-    with subprocess.Popen([BINARY, *arguments], env=ENVIRONMENT, start_new_session=True, **streams) as child:
+    with subprocess.Popen([program, *arguments], env=ENVIRONMENT, start_new_session=True, **streams) as child:
         try:
             yield child
         finally:
@@ -103,7 +104,8 @@ def the_progress_bar_appears_and_is_erased():
 
 
 def main():
-    with process(["serve", "--memory", "--listen=0", "--http=off", "--log=warn"], stdout=subprocess.PIPE) as broker:
+    launch = ["launch", "ottla", f"--binary={BINARY}", "--port=0", "--", "--http=off", "--log=warn"]
+    with process(launch, program=DEBUG_BUILD / "xtask", stdout=subprocess.PIPE) as broker:
         banner = broker.stdout.readline().decode()
         ENVIRONMENT["OTTLA_BOOTSTRAP_SERVER"] = banner.removeprefix("Ottla serves on ").split(",")[0]
         for check in consume_escapes_only_on_a_terminal, top_draws_new_samples_and_quits_on_q, the_progress_bar_appears_and_is_erased:

@@ -17,6 +17,7 @@ from services import FOREIGN_VARIABLES, SERVICES, account_sas
 
 HERE = pathlib.Path(__file__).resolve().parent
 OTTLA = os.environ.get("OTTLA_BINARY", HERE.parents[1] / "target/release/ottla")
+LAUNCH = [HERE.parents[1] / "target/debug/xtask", "launch", "ottla", f"--binary={OTTLA}", "--dir=.", "--custom-storage"]
 # Below the ports that the system gives to outgoing connections: a node leaves its port unbound while it replays.
 PORTS = iter(random.sample(range(20_000, 30_000), 1000))
 
@@ -143,9 +144,9 @@ class Node:
         self.start()
 
     def start(self):
-        addresses = ["--listen", self.address, "--http", f"127.0.0.1:{self.http}"]
+        addresses = ["--port", self.port, "--", "--http", f"127.0.0.1:{self.http}"]
         self.log_start = self.log.stat().st_size if self.log.exists() else 0
-        self.process = self.world.spawn(self.log, OTTLA, "serve", *addresses, *self.flags.split())
+        self.process = self.world.spawn(self.log, *LAUNCH, *addresses, *self.flags.split())
 
     def role(self):
         """The line with which the process has announced its present role, or an empty text."""

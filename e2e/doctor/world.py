@@ -14,6 +14,7 @@ from confluent_kafka import Consumer, KafkaError, TopicPartition
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = ROOT / "target/e2e/doctor"
 OTTLA = os.environ.get("OTTLA_BINARY", str(ROOT / "target/debug/ottla"))
+LAUNCH = [ROOT / "target/debug/xtask", "launch", "ottla", f"--binary={OTTLA}", "--custom-storage"]
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{WORK}/classes:{WORK}/jars/*"]
 # Only a failing check waits this long.
 PATIENCE = 120
@@ -47,7 +48,8 @@ class Broker:
         self.start()
 
     def start(self):
-        flags = [f"--listen={self.bootstrap}", "--http=127.0.0.1:0"]
+        port = self.bootstrap.rpartition(":")[2]
+        flags = ["--http=127.0.0.1:0"]
         environment = dict(os.environ)
         if self.store_port:
             flags += ["--bucket=s3://events/doctor", "--listen-internal=127.0.0.1:0"]
@@ -56,7 +58,7 @@ class Broker:
         else:
             flags += [f"--data={self.folder}/data", "--durability=os"]
         with open(self.folder / "broker.log", "a") as log:
-            command = [OTTLA, "serve", *flags, "--set=group.initial.rebalance.delay.ms=0"]
+            command = [*LAUNCH, f"--dir={self.folder}", f"--port={port}", "--set=group.initial.rebalance.delay.ms=0", "--", *flags]
             self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True, env=environment)
         self.bootstrap, self.console = re.match("Ottla serves on ([^,]+), pages at ([^,]+)", self.process.stdout.readline()).groups()
 

@@ -5,10 +5,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 
 const [executablePath, ottla] = process.argv.slice(2);
 const folder = mkdtempSync(join(tmpdir(), "ottla-pages-"));
+const launcher = fileURLToPath(new URL("../../target/debug/xtask", import.meta.url));
 const brokers = [];
 let failed = 0;
 process.on("exit", () => {
@@ -26,8 +28,9 @@ export function writeSite() {
 
 // Starts a broker on free ports, in memory unless the flags have `--data`.
 export async function startBroker(...flags) {
-  const words = ["serve", ...(flags.includes("--data") ? [] : ["--memory"]), "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--log", "error", ...flags];
-  const broker = spawn(ottla, words, { stdio: ["ignore", "pipe", "inherit"] });
+  const words = [...(flags.includes("--data") ? [] : ["--memory"]), "--http", "127.0.0.1:0", "--log", "error", ...flags];
+  const launch = ["launch", "ottla", `--binary=${ottla}`, `--dir=${folder}`, "--port=0", "--custom-storage"];
+  const broker = spawn(launcher, [...launch, "--", ...words], { stdio: ["ignore", "pipe", "inherit"] });
   brokers.push(broker);
   for await (const line of createInterface({ input: broker.stdout })) {
     const [, bootstrap, url] = line.match(/(127\.0\.0\.1:\d+).*(http:\/\/[\d.]+:\d+)/) ?? [];

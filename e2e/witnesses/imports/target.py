@@ -3,7 +3,7 @@
 import signal
 import subprocess
 
-from harness.brokers import AUTHORIZER
+from harness.brokers import AUTHORIZER, LAUNCHER
 from harness.checks import check, equal
 from harness.packages import ROOT
 from harness.processes import LIMIT_SECONDS, free_port, listens, output_of
@@ -39,12 +39,12 @@ class Target:
         self.run.wait_for("the store listens", lambda: listens(port))
         self.arguments = ["--bucket", "s3://events/copy", "--bucket-endpoint", f"http://127.0.0.1:{port}"]
 
-    def _start(self, *words):
+    def _start(self, program, *words):
         name = f"{len(self.run.processes):02}-{words[0]}-{self.folder.name}"
-        return self.run.start(name, [self.run.binary, *words, *self.arguments], CREDENTIALS)
+        return self.run.start(name, [program, *words, *self.arguments], CREDENTIALS)
 
     def start_import(self, *flags):
-        return self._start("import", "kafka", *self.source_arguments, *flags)
+        return self._start(self.run.binary, "import", "kafka", *self.source_arguments, *flags)
 
     def run_import(self, *flags, code=0, naming=()):
         """Requires this exit code, and these words in the output."""
@@ -59,7 +59,8 @@ class Target:
         # At another address it would be another node, and a cluster names its killed leader in Metadata for a while.
         self.port = self.port or free_port()
         flags = [f"--set={key}={value}" for key, value in (AUTHORIZER | settings).items()]
-        process = self._start("serve", f"--listen=127.0.0.1:{self.port}", "--http=off", *flags)
+        flags += [f"--binary={self.run.binary}", f"--dir={self.run.folder}", f"--port={self.port}", "--custom-storage"]
+        process = self._start(LAUNCHER, "launch", "ottla", *flags, "--", "--http=off")
         self.run.ottla_logs.append(process.log)
         return Broker(process, self.port)
 

@@ -54,6 +54,8 @@ pub enum Storage {
     Memory,
     /// The bucket of the store at this port of [`Node::store_host`].
     Bucket(u16),
+    /// Whatever [`Node::flags`] or the environment selects.
+    Custom,
 }
 
 /// A further listener on 127.0.0.1.

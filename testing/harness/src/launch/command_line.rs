@@ -1,6 +1,6 @@
 //! The launcher for people and for programs in other languages: `cargo xtask launch` and `cargo xtask kafka`.
 
-use super::{Node, Program};
+use super::{Node, Program, Storage};
 use crate::files;
 use crate::process::Guard;
 use std::os::unix::process::CommandExt;
@@ -17,6 +17,9 @@ pub struct Options {
     /// The binary of Ottla [default: OTTLA_BINARY, or a release build of this tree]
     #[arg(long)]
     binary: Option<PathBuf>,
+    /// Let the further arguments choose Ottla's storage, instead of keeping the data in --dir.
+    #[arg(long)]
+    custom_storage: bool,
     /// Further arguments of `ottla serve`; Apache Kafka ignores them.
     #[arg(last = true)]
     flags: Vec<String>,
@@ -63,6 +66,9 @@ impl NodeOptions {
 pub(crate) fn exec(options: Options) -> Result<(), String> {
     let mut node = options.node.node(Program::named(&options.program, options.binary)?)?;
     node.flags = options.flags;
+    if options.custom_storage {
+        node.storage = Storage::Custom;
+    }
     let mut command = node.command()?;
     let error = command.exec();
     Err(format!("cannot start {command:?}: {error}"))

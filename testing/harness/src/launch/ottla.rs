@@ -27,6 +27,7 @@ pub(super) fn command(binary: &Path, node: &Node) -> Command {
     command.args(["serve", "--listen", &node.address().to_string()]);
     match node.storage {
         Storage::Folder => command.arg("--data").arg(node.data()),
+        Storage::Custom => &mut command,
         Storage::Memory => command.arg("--memory"),
         Storage::Bucket(port) => {
             use_store_at(command.args(["--bucket", &node.bucket]), (node.store_host, port).into())
