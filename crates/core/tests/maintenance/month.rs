@@ -180,5 +180,6 @@ large_cases! {
     bucket_with_10_tib_in_100_partitions: BUCKET, 10, 100, 256 << 10;
     bucket_with_10_tib_in_10000_partitions: BUCKET, 10, 10_000, 256 << 10;
     bucket_with_100_tib_in_100_partitions: BUCKET, 100, 100, MIB;
-    bucket_with_100_tib_in_10000_partitions: BUCKET, 100, 10_000, MIB;
+    // Almost every batch becomes a part here, and simulating those of 1 MiB takes well over an hour.
+    bucket_with_100_tib_in_10000_partitions: BUCKET, 100, 10_000, 4 * MIB;
 }
