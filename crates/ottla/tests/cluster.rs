@@ -20,7 +20,7 @@ mod membership;
 mod reading;
 mod registry;
 mod replicas;
-mod requests;
+pub(crate) mod requests;
 mod settings;
 mod slow_bucket;
 mod traffic;

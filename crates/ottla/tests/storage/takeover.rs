@@ -1,5 +1,6 @@
 //! The connections of clients while the leader of a secured cluster changes.
 
+use crate::cluster::requests::{TOPIC, produce, produced};
 use crate::security::world::{AUTHORIZER, Authority, Client, PLAIN_USERS};
 use crate::storage::world::{Serving, World, wait_until};
 use ottla_test_support::s3::Response;
@@ -35,6 +36,7 @@ impl Cluster {
             "sasl.enabled.mechanisms=PLAIN".to_owned(),
             format!("listener.name.{}.plain.sasl.jaas.config={PLAIN_USERS}", protocol.to_lowercase()),
             format!("authorizer.class.name={AUTHORIZER}"),
+            "ottla.snapshot.bytes=1MiB".to_owned(),
             "super.users=User:admin".to_owned(),
         ];
         std::fs::write(world.path("server.properties"), settings.join("\n")).unwrap();
@@ -50,7 +52,12 @@ impl Cluster {
         replica.signal(Signal::STOP);
         drop(leader);
         let winner = self.node();
-        assert_eq!(self.log_in(&winner.address, "admin").call(&create("missed"), 7).topics[0].error_code, 0);
+        let mut admin = self.log_in(&winner.address, "admin");
+        assert_eq!(admin.call(&create(TOPIC), 7).topics[0].error_code, 0);
+        wait_until("the winner writes a snapshot", || {
+            produced(&admin.call(&produce(600_000), 9)).unwrap();
+            self.world.store.objects().keys().any(|key| key.contains("snap/"))
+        });
         winner.stop();
     }
 
@@ -122,7 +129,7 @@ fn a_replica_that_reloads_its_state_keeps_its_port_and_its_connections() {
 
         let mut newcomer = cluster.log_in(&replica.address, "admin");
         assert_eq!(newcomer.call(&create("a"), 7).topics[0].error_code, 0, "{protocol}");
-        let duplicate = admin.call(&create("missed"), 7).topics[0].error_code;
+        let duplicate = admin.call(&create(TOPIC), 7).topics[0].error_code;
         assert_eq!(duplicate, ErrorCode::TOPIC_ALREADY_EXISTS.0, "{protocol}");
         let denied = alice.call(&create("b"), 7).topics[0].error_code;
         assert_eq!(denied, ErrorCode::TOPIC_AUTHORIZATION_FAILED.0, "{protocol}");
