@@ -32,9 +32,16 @@ const TOPICS: [Topic; 7] = [
     Topic { share: 1, days: 0, configs: &[("retention.ms", "-1")] },
 ];
 
+/// About how much the topics hold after so many days, in percent of one day's traffic.
+fn retained_share(days: i64) -> u64 {
+    TOPICS.iter().map(|topic| topic.share * topic.days.min(days as u64)).sum()
+}
+
 struct Case {
     storage: Storage,
+    /// After a whole month. It determines the rate of the traffic.
     retained_bytes: u64,
+    days: i64,
     partitions: u64,
     batch_bytes: u64,
     /// In milliseconds. A pass has a fixed cost, which would outweigh the traffic of the small case.
@@ -51,12 +58,11 @@ impl Case {
         for (number, topic) in (1..).zip(&TOPICS) {
             host.create(number, self.partitions_of(topic) as i32, topic.configs);
         }
-        let bytes_per_day =
-            self.retained_bytes * 100 / TOPICS.iter().map(|topic| topic.share * topic.days).sum::<u64>();
+        let bytes_per_day = self.retained_bytes * 100 / retained_share(DAYS);
         let step = ((32 * MIB * DAY as u64 / bytes_per_day) as i64).min(15 * MINUTE);
         let mut batches = [0; TOPICS.len()];
         let mut highest_level = 0;
-        for elapsed in (step..=DAYS * DAY).step_by(step as usize) {
+        for elapsed in (step..=self.days * DAY).step_by(step as usize) {
             let percent = (bytes_per_day as f64 * elapsed as f64 / DAY as f64 / 100.0) as u64;
             for ((number, topic), sent) in (1..).zip(&TOPICS).zip(&mut batches) {
                 while *sent < percent * topic.share / self.batch_bytes {
@@ -75,7 +81,7 @@ impl Case {
                 host.erase();
             }
             if is_due(DAY) {
-                println!("day {} of {DAYS}: {} runs", elapsed / DAY, host.store.files.len());
+                println!("day {}: {} runs", elapsed / DAY, host.store.files.len());
             }
             if is_due(7 * DAY) {
                 host.restart();
@@ -118,10 +124,8 @@ impl Case {
             snapshot_bytes(&host) >> 20,
             highest_level / 10,
         );
-        assert!(
-            (self.retained_bytes..self.retained_bytes * 5 / 4).contains(&retained),
-            "{retained} bytes retained"
-        );
+        let expected = self.retained_bytes * retained_share(self.days) / retained_share(DAYS);
+        assert!((expected..expected * 5 / 4).contains(&retained), "{retained} bytes retained");
         assert!(stored < retained * 5 / 4, "{stored} bytes stored");
         assert!(written <= 4.0 && merge > 0.0 && compaction > 0.0);
         assert!(job.bytes <= GIB && job.parts <= MAX_JOB_PARTS && job.requests <= MAX_JOB_REQUESTS);
@@ -146,6 +150,7 @@ fn a_small_month_stays_within_all_limits() {
         Case {
             storage,
             retained_bytes: 16 * GIB,
+            days: DAYS,
             partitions: 100,
             batch_bytes: 256 << 10,
             erasure_interval: DAY / 2,
@@ -163,6 +168,7 @@ macro_rules! large_cases {
             let case = Case {
                 storage: $storage,
                 retained_bytes: $tebibytes * TIB,
+                days: DAYS,
                 partitions: $partitions,
                 batch_bytes: $batch_bytes,
                 erasure_interval: 15 * MINUTE,
@@ -180,6 +186,20 @@ large_cases! {
     bucket_with_10_tib_in_100_partitions: BUCKET, 10, 100, 256 << 10;
     bucket_with_10_tib_in_10000_partitions: BUCKET, 10, 10_000, 256 << 10;
     bucket_with_100_tib_in_100_partitions: BUCKET, 100, 100, MIB;
-    // Almost every batch becomes a part here, and simulating those of 1 MiB takes well over an hour.
-    bucket_with_100_tib_in_10000_partitions: BUCKET, 100, 10_000, 4 * MIB;
+    // This one takes well over an hour, so `.ci/nightly` runs only its first days.
+    bucket_with_100_tib_in_10000_partitions: BUCKET, 100, 10_000, MIB;
+}
+
+#[test]
+#[ignore = "needs an optimized build"]
+fn first_days_of_the_largest_case() {
+    let case = Case {
+        storage: BUCKET,
+        retained_bytes: 100 * TIB,
+        days: 3,
+        partitions: 10_000,
+        batch_bytes: MIB,
+        erasure_interval: 15 * MINUTE,
+    };
+    case.check();
 }
