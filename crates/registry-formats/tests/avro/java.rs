@@ -101,7 +101,13 @@ fn verdicts_kinds_and_paths_are_those_of_java() {
                         reasons.iter().map(|reason| format!("{} {}", reason.kind, reason.path)).collect();
                     assert_eq!(found, expected, "{}", context());
                 } else {
-                    assert_eq!(kinds, expected.into_iter().collect(), "{}", context());
+                    let mut expected: BTreeSet<&str> = expected.into_iter().collect();
+                    // While Java compares two records with different names, it assumes that they match. So it omits
+                    // this reason if the same pair recurs inside them, in a union. The verdict is the same.
+                    if expected.contains("NAME_MISMATCH") {
+                        expected.extend(kinds.get("MISSING_UNION_BRANCH"));
+                    }
+                    assert_eq!(kinds, expected, "{}", context());
                 }
                 compatible += usize::from(kinds.is_empty());
                 all_kinds.extend(kinds);
@@ -109,6 +115,17 @@ fn verdicts_kinds_and_paths_are_those_of_java() {
         }
     }
     assert!(all_kinds.len() == 6 && compatible > 300, "{all_kinds:?} and {compatible}");
+}
+
+#[test]
+fn a_union_inside_a_renamed_record_is_reported_although_java_omits_it() {
+    let list = |name: &str| {
+        let source = r#"{"type":"record","name":"NAME","fields":[{"name":"next","type":["null","NAME"]}]}"#;
+        parse(&source.replace("NAME", name), &[], Strictness::New).unwrap()
+    };
+    let kinds: Vec<_> =
+        list("New").incompatibilities(&list("Old")).iter().map(|reason| reason.kind).collect();
+    assert_eq!(kinds, ["NAME_MISMATCH", "MISSING_UNION_BRANCH"]);
 }
 
 /// Confluent's serializers leave out the length if the whole schema is `bytes`.
