@@ -2,6 +2,8 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+// This program is instrumented like the targets, and libFuzzer defines the functions that such code calls.
+use libfuzzer_sys as _;
 use ottla_auth::scram::Mechanism;
 use ottla_fuzz::auth::{JWT_VECTORS, PLAIN_MODULE, scram_login};
 use ottla_fuzz::{captured, chosen_by, unhex};
@@ -43,7 +45,7 @@ fn main() {
     names();
     put(
         "json_schema",
-        "order",
+        "pydantic",
         include_bytes!("../../crates/registry-formats/tests/json/data/pydantic-1.json"),
     );
     for codec in Compression::ALL {
