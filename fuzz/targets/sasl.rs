@@ -47,8 +47,10 @@ fn scram_accepts(data: &[u8], mechanism: Mechanism, credential: &Credential) -> 
         let decoy = Decoy { secret: b"decoy", iterations: 4096 };
         let (server, challenge) =
             ServerExchange::begin(first.clone(), mechanism, credential, SERVER_NONCE, decoy);
-        assert_eq!(challenge.split(|byte| *byte == b',').count(), 3, "the nonce adds no attribute");
-        (challenge.len(), server.finish(last))
+        let attributes: Vec<_> = challenge.split(|byte| *byte == b',').map(<[u8]>::to_vec).collect();
+        // Real and decoy salts are both random numbers without leading zeros, so even their lengths can differ.
+        let [nonce, _salt, iterations] = attributes.try_into().expect("the nonce adds no attribute");
+        ((nonce, iterations), server.finish(last))
     });
     assert!(unknown.1.is_err());
     assert!(known.1.is_ok() || known == unknown);
