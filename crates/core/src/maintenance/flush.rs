@@ -82,14 +82,9 @@ impl FlushLane {
         {
             return Some(conditions.durable);
         }
-        due(partitions, limits, conditions).or_else(|| {
-            let is_busy = now < self.busy_until && partitions.object_bytes() == 0;
-            let oldest = is_busy.then(|| partitions.oldest_live())??;
-            let sealed = limits.segment_start(conditions.durable);
-            let end = limits.end_of_flush(oldest);
-            (end <= sealed && sealed.0 - limits.segment_start(oldest).0 >= limits.tail.bytes / 4)
-                .then_some(end)
-        })
+        let is_busy = now < self.busy_until;
+        due(partitions, limits, conditions)
+            .or_else(|| is_busy.then(|| end_of_oldest_segments(partitions, limits, conditions.durable))?)
     }
 
     /// The range of the log from which an unfinished plan has taken batches.
@@ -193,10 +188,10 @@ impl FlushLane {
 pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditions) -> Option<LogPosition> {
     let Conditions { durable, has_waiting_producers, .. } = *conditions;
     if partitions.object_bytes() > 0 {
-        // Data objects have no position, so the whole tail is taken.
         let is_half_full = limits.tail.level(Tail::of(partitions, conditions.end)) > 500;
-        return (is_half_full || partitions.objects().len() > MAX_OBJECTS || has_waiting_producers)
-            .then_some(durable);
+        let is_due = is_half_full || partitions.objects().len() > MAX_OBJECTS || has_waiting_producers;
+        // Data objects have no position, so a tail that consists mostly of them is taken whole.
+        return is_due.then(|| end_of_oldest_segments(partitions, limits, durable).unwrap_or(durable));
     }
     // Markers have no position either, and may fill the tail alone.
     let oldest = partitions.oldest_live().unwrap_or(durable);
@@ -214,6 +209,22 @@ pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditi
     }
     let batches = partitions.tail_entries();
     (batches > limits.tail.batches / 2 || (has_waiting_producers && batches > 0)).then_some(durable)
+}
+
+/// Where the next flush ends, if sealed segments fill at least a quarter of the tail's limit.
+///
+/// A flush reads through its range of the log once for each buffer that it fills, so its reads grow with the square of
+/// that range. A long log is therefore flushed a few segments at a time.
+#[inline]
+fn end_of_oldest_segments(
+    partitions: &Partitions,
+    limits: &Limits,
+    durable: LogPosition,
+) -> Option<LogPosition> {
+    let oldest = partitions.oldest_live()?;
+    let sealed = limits.segment_start(durable);
+    let end = limits.end_of_flush(oldest);
+    (end <= sealed && sealed.0 - limits.segment_start(oldest).0 >= limits.tail.bytes / 4).then_some(end)
 }
 
 /// Whether the runs of the tail would be clearly smaller than its segments.

@@ -45,6 +45,8 @@ pub(crate) struct Host {
     pub(crate) hanging: Vec<JobKind>,
     /// Jobs of these kinds fail.
     pub(crate) failing: Vec<JobKind>,
+    /// New batches go to data objects instead of the log, which is the default with a bucket.
+    pub(crate) uses_objects: bool,
     pub(crate) produced_bytes: u64,
     /// The bytes of the log and of data objects.
     pub(crate) log_bytes: u64,
@@ -84,6 +86,7 @@ impl Host {
             jobs: BTreeMap::new(),
             hanging: Vec::new(),
             failing: Vec::new(),
+            uses_objects: storage.has_bucket,
             produced_bytes: 0,
             log_bytes: 0,
             largest_job: JobCost::default(),
@@ -137,7 +140,7 @@ impl Host {
         );
     }
 
-    /// Appends a batch of one record: to the log of a disk, or to a data object of a bucket.
+    /// Appends a batch of one record.
     pub(crate) fn produce(&mut self, partition: TopicPartition, bytes: u64) {
         self.produce_with_timestamp(partition, bytes, self.now);
     }
@@ -170,14 +173,14 @@ impl Host {
             summary,
             payload: Bytes::new(),
         };
-        if self.storage.has_bucket {
+        if self.uses_objects {
             // Data objects lie one behind the other in the space of addresses.
             let address = ObjectAddress::from_bits(self.produced_bytes);
             self.apply(&BatchReferenced { batch, address }.into(), false);
         } else {
             let end = &mut self.conditions.end.0;
-            if *end % DISK.segment_bytes + bytes > DISK.segment_bytes {
-                *end = end.next_multiple_of(DISK.segment_bytes);
+            if *end % self.storage.segment_bytes + bytes > self.storage.segment_bytes {
+                *end = end.next_multiple_of(self.storage.segment_bytes);
             }
             self.apply(&batch.into(), false);
             self.conditions.end.0 += bytes;

@@ -52,6 +52,28 @@ fn a_busy_log_is_flushed_earlier_than_a_burst() {
 }
 
 #[test]
+fn a_few_data_objects_neither_delay_nor_enlarge_the_flushes_of_a_busy_log() {
+    let mut host = Host::new(BUCKET, &[]);
+    host.create(1, 10, &[]);
+    let mut levels = Vec::new();
+    let mut largest = 0;
+    // 20 MiB per second, of which 2% go to data objects.
+    for batch in 0..2000 {
+        host.uses_objects = batch % 49 == 0;
+        host.produce(at(1, batch % 10), MIB);
+        let before = host.written(Flush);
+        host.pass(50);
+        largest = largest.max((host.written(Flush) - before) / MIB);
+        levels.push(host.tail_level());
+    }
+    assert!((60..70).contains(&largest), "a flush took {largest} MiB instead of two buffers");
+    let fullest = *levels[500..].iter().max().unwrap();
+    assert!(fullest < 350, "the tail reached {fullest} thousandths of its limit");
+    host.flush();
+    assert_eq!(host.shard.partitions().object_bytes(), 0);
+}
+
+#[test]
 fn a_tail_in_a_bucket_is_flushed_by_slots_and_by_age() {
     let mut host = Host::new(BUCKET, &[]);
     host.create(1, 1, &[]);
