@@ -8,7 +8,9 @@
 //! docs/internals/wal.md explains why a database can stand in for a bucket.
 
 mod connection_string;
+#[cfg(any(test, feature = "postgres", feature = "test-doubles"))]
 mod database;
+#[cfg(any(test, feature = "postgres", feature = "test-doubles"))]
 mod database_bucket;
 mod folders;
 #[cfg(any(test, feature = "test-doubles"))]
