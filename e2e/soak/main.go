@@ -32,6 +32,7 @@ func main() {
 	flag.Parse()
 	switch {
 	case *proxyPort != 0:
+		go writeBackContinuously()
 		must(serveProxy(*proxyPort, *storePort, *storeDelay))
 	case *brokers != "":
 		// The clients share their cores with the broker, so they trade memory for fewer collections.
