@@ -90,6 +90,9 @@ fn deed() -> impl Strategy<Value = Deed> {
         1 => (0..3i64).prop_map(Deed::Forget),
         1 => (1..RETENTION).prop_map(Deed::Wait),
         2 => (0..=100usize).prop_map(Deed::Compact),
+        // The end of a partition has rules of its own, most of which concern expired tombstones and markers.
+        2 => Just(Deed::Compact(100)),
+        1 => Just(Deed::Wait(RETENTION)),
     ]
 }
 
@@ -156,6 +159,15 @@ impl Log {
         let seen = decided
             .filter(|batch| batch.facts.control.is_none() && !Log::is_aborted(&self.aborted, &batch.facts));
         seen.flat_map(|batch| batch.records.clone()).filter(|record| record.offset >= from).collect()
+    }
+
+    /// Whether this is the last record of the partition, or that of a transaction whose marker follows it at the end.
+    fn is_final(&self, offset: i64) -> bool {
+        let end = self.next - 1;
+        let is_transactional = |batch: &Bat| {
+            batch.facts.last == offset && batch.facts.transactional && batch.facts.control.is_none()
+        };
+        offset == end || (offset == end - 1 && self.batches.iter().any(is_transactional))
     }
 
     fn known(&self) -> Vec<ProducerState> {
@@ -253,7 +265,11 @@ fn check(before: &Log, after: &mut Log, to: i64) {
     // Of what the pass has seen, one record of each key, and nothing that was aborted.
     let seen: Vec<&Bat> = after.batches.iter().filter(|batch| batch.facts.last <= to).collect();
     let data = seen.iter().filter(|batch| batch.facts.control.is_none());
-    let keys: Vec<Option<u8>> = data.flat_map(|batch| &batch.records).map(|record| record.key).collect();
+    let keys: Vec<Option<u8>> = data
+        .flat_map(|batch| &batch.records)
+        .filter(|record| record.key.is_some() || !before.is_final(record.offset))
+        .map(|record| record.key)
+        .collect();
     let distinct: BTreeSet<_> = keys.iter().collect();
     assert!(distinct.len() == keys.len() && !keys.contains(&None), "{keys:?}");
     assert!(
@@ -263,17 +279,20 @@ fn check(before: &Log, after: &mut Log, to: i64) {
         "aborted data stayed"
     );
     assert_eq!(after.batches.last().map(|batch| batch.facts.last), Some(after.next - 1), "the end is gone");
+    let mut final_records = was.iter().filter(|record| before.is_final(record.offset));
+    assert!(final_records.all(|record| is.contains(record)), "the last record is gone");
     tombstones(&was, after, to);
     markers(before, after, to);
     producers(before, after);
 }
 
-/// The last tombstone of a key stays until its time, and no longer.
+/// The last tombstone of a key stays until its time, and longer only at the end of the partition.
 fn tombstones(was: &[Rec], after: &mut Log, to: i64) {
     let is = after.committed(0);
     for record in last(was).into_values().filter(|record| record.value.is_none() && record.offset <= to) {
         let due = *after.seen.entry(record.offset).or_insert(after.now) + RETENTION;
-        assert_eq!(is.contains(&record), after.now < due, "tombstone {} at {}", record.offset, after.now);
+        let stays = after.now < due || after.is_final(record.offset);
+        assert_eq!(is.contains(&record), stays, "tombstone {} at {}", record.offset, after.now);
     }
 }
 
@@ -302,7 +321,7 @@ fn markers(before: &Log, after: &mut Log, to: i64) {
         }
         let due = *after.seen.entry(at).or_insert(after.now) + RETENTION;
         let full = stays.is_some_and(|batch| !batch.records.is_empty());
-        assert_eq!(full, after.now < due, "marker {at} at {}", after.now);
+        assert_eq!(full, after.now < due || after.is_final(at), "marker {at} at {}", after.now);
         assert!(stays.is_some() || !(last_of(marker) || at == after.next - 1), "the epoch is gone");
     }
 }
