@@ -3,7 +3,6 @@
 use super::listen;
 use crate::config::{BadConfig, Config, Http};
 use crate::error::StartError;
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
 
 const LOG_TARGET: &str = "ottla::sockets::http";
@@ -70,7 +69,8 @@ impl HttpSockets {
         Some(format!("http://{address}{path}"))
     }
 
-    pub(crate) fn try_clone(&self) -> io::Result<HttpSockets> {
+    #[cfg(feature = "http")]
+    pub(crate) fn try_clone(&self) -> std::io::Result<HttpSockets> {
         let clone = |socket: &Option<TcpListener>| socket.as_ref().map(TcpListener::try_clone).transpose();
         Ok(HttpSockets {
             console: clone(&self.console)?,
