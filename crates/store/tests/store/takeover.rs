@@ -4,7 +4,8 @@ use crate::common::{batch, quiet, small, stored};
 use crate::wal::{open, unique, write};
 use bytes::Bytes;
 use ottla_bucket::{Bucket, Clock, MemoryBucket};
-use ottla_disk_format::slots::Claim;
+use ottla_disk_format::BLOCK;
+use ottla_disk_format::slots::{Claim, Slot};
 use ottla_store::{BucketOptions, Callbacks, FollowStep, Log, LogFollower};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
@@ -35,6 +36,13 @@ fn write_batch(log: &mut Log) -> LogPosition {
     let at = log.append(&batch(7, BATCH_BYTES)).unwrap();
     log.flush().unwrap();
     at.payload.unwrap()
+}
+
+/// Returns the position of a batch that lies several blocks into the slot.
+#[cfg(test)]
+fn write_large_slot(log: &mut Log) -> LogPosition {
+    log.append(&batch(1, 14_000)).unwrap();
+    write_batch(log)
 }
 
 #[cfg(test)]
@@ -79,15 +87,38 @@ fn a_takeover_and_its_first_read_list_no_more_on_an_old_bucket_than_on_a_young_o
 }
 
 #[test]
-fn a_read_finds_its_slot_across_many_epochs() {
+fn a_read_finds_its_slot_across_many_epochs_without_listing_each() {
     let bucket = MemoryBucket::new(1);
-    let position = write_batch(&mut open(bucket.client()).unwrap().0);
-    for _ in 0..5 {
-        write(&mut open(bucket.client()).unwrap().0, &[small(1)]);
+    let positions = Vec::from_iter((0..150).map(|_| write_large_slot(&mut open(bucket.client()).unwrap().0)));
+    for position in positions.into_iter().step_by(21) {
+        let (log, _) = open(bucket.client()).unwrap();
+        let before = listings(&bucket);
+        assert_eq!(log.reader().read(position, BATCH_BYTES).unwrap(), stored(&batch(7, BATCH_BYTES)));
+        let pages = listings(&bucket) - before;
+        assert!(pages <= 32, "{pages} pages for {position:?}");
+        assert!(!log.knows_all_segments(), "it has listed everything");
     }
-    let (log, _) = open(bucket.client()).unwrap();
-    assert_eq!(log.reader().read(position, BATCH_BYTES).unwrap(), stored(&batch(7, BATCH_BYTES)));
-    assert!(!log.knows_all_segments(), "it has listed everything");
+}
+
+/// The first read decides where the listing begins. For one of these, that is between the seal and the orphan.
+#[test]
+fn c_32_a_read_never_gets_the_bytes_of_an_orphan() {
+    let bucket = MemoryBucket::new(1);
+    let _deposed = open(bucket.client()).unwrap();
+    let last = bucket.with_objects(|objects| objects.keys().filter_map(|key| Slot::parse_key(key)).max());
+    let (mut successor, _) = open(bucket.client()).unwrap();
+    let positions = Vec::from_iter((0..80).map(|_| write_large_slot(&mut successor)));
+    let shadowed = positions[2];
+    let orphan = Slot { position: shadowed.0 / BLOCK * BLOCK, ..last.unwrap() };
+    bucket.with_objects(|objects| objects.insert(orphan.key(), vec![0xee; BLOCK as usize].into()));
+
+    for first in positions {
+        let (log, _) = open(bucket.client()).unwrap();
+        for position in [first, shadowed] {
+            let bytes = log.reader().read(position, BATCH_BYTES).unwrap();
+            assert_eq!(bytes, stored(&batch(7, BATCH_BYTES)), "after a read of {first:?}");
+        }
+    }
 }
 
 #[test]
