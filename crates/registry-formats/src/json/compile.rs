@@ -180,7 +180,10 @@ impl<'a> Compiler<'_, 'a> {
         let Value::Object(schema) = place.value else { return Ok(node) };
         let draft = self.documents.draft(place);
         node.assertions.contains_count.min = 1;
-        for (keyword, value) in schema.iter().filter(|(keyword, _)| draft.validates(keyword)) {
+        // Several keywords can fill the same field, and the node must not depend on their order in the text.
+        let keywords: BTreeMap<_, _> =
+            schema.iter().filter(|(keyword, _)| draft.validates(keyword)).collect();
+        for (keyword, value) in keywords {
             let result = assertions::read(&mut node.assertions, keyword, value, schema)
                 .map_err(KeywordError::Form)
                 .and_then(|()| self.read_keyword(&mut node, place, keyword, value));
@@ -252,9 +255,12 @@ impl<'a> Compiler<'_, 'a> {
                 }
             }
             "dependencies" | "dependentRequired" | "dependentSchemas" => {
+                // A malformed keyword is left out whole, including the entries before the malformed one.
+                let mut dependencies = Vec::new();
                 for (name, value) in object(value)? {
-                    node.dependencies.push((name.clone(), self.dependency(place, value)?));
+                    dependencies.push((name.clone(), self.dependency(place, value)?));
                 }
+                node.dependencies.extend(dependencies);
             }
             _ => {}
         }

@@ -1,6 +1,7 @@
 //! Each rule of compatibility, in both directions.
 
-use crate::json::{DRAFT_4, DRAFT_7, DRAFT_2020, in_draft, json, kinds, parse, parse_with};
+use crate::json::{DRAFT_4, DRAFT_7, DRAFT_2020, in_draft, json, kinds, parse, parse_text, parse_with};
+use ottla_registry_formats::Strictness;
 use serde_json::json;
 
 #[test]
@@ -57,6 +58,33 @@ fn a_change_of_the_draft_counts_only_where_it_changes_the_meaning() {
     let constant = json!({"const": 1});
     let ignored = parse(&in_draft(DRAFT_4, constant.clone()));
     assert_eq!(kinds(&parse(&constant), &ignored), ["ENUM_ARRAY_ADDED"]);
+}
+
+#[test]
+fn the_order_of_keys_is_no_change() {
+    let unsorted = [
+        json!({"dependentSchemas": {"a": {"properties": {"a": {"type": "null"}}}}, "dependentRequired": {"a": []}}),
+        json!({"$ref": "#/$defs/a", "$dynamicRef": "#/$defs/b"}),
+        json!({"prefixItems": [{"type": "string"}], "items": [{"type": "null"}]}),
+        json!({"enum": [{"a": 1}], "const": {"a": 1.0}, "properties": {"a": {"minimum": 0}}}),
+        json!({"dependentRequired": {"b": ["c"], "a": [1]}, "properties": {"b": true}}),
+    ];
+    let definitions = json!({
+        "a": {"dependentSchemas": {"a": {"properties": {"a": {"type": "null"}}}}},
+        "b": {"required": ["a"]},
+    });
+    let mut changed = Vec::new();
+    for mut subschema in unsorted {
+        // With these two keywords, the comparison relies on recognizing that the subschemas are identical.
+        subschema["unevaluatedProperties"] = false.into();
+        let text = in_draft(DRAFT_2020, json!({"contains": subschema, "$defs": definitions})).to_string();
+        let original = parse_text(&text, Strictness::Accepted).unwrap();
+        let sorted = parse_text(&original.normalized_text(), Strictness::Accepted).unwrap();
+        if !kinds(&sorted, &original).is_empty() || !kinds(&original, &sorted).is_empty() {
+            changed.push(subschema.to_string());
+        }
+    }
+    assert!(changed.is_empty(), "{}", changed.join("\n"));
 }
 
 #[test]
