@@ -80,13 +80,26 @@ impl Link {
         self.large || self.written < self.out.len()
     }
 
+    /// Sends requests until `limit` of them are in flight, or the socket is full.
+    pub(crate) fn fill(&mut self, limit: usize) -> Result<(), String> {
+        loop {
+            while self.in_flight() < limit && self.has_room() {
+                self.send();
+            }
+            self.flush()?;
+            if self.in_flight() >= limit || self.is_writing() {
+                return Ok(());
+            }
+        }
+    }
+
     /// Whether another request can be made ready now.
-    pub(crate) fn has_room(&self) -> bool {
+    fn has_room(&self) -> bool {
         !self.large && self.out.len() < GATHERED
     }
 
     /// Makes the next request ready. It goes out with [`Link::flush`].
-    pub(crate) fn send(&mut self) {
+    fn send(&mut self) {
         self.correlation += 1;
         self.template.set_correlation(self.correlation);
         for number in 0..self.template.partitions() {
@@ -106,7 +119,7 @@ impl Link {
     }
 
     /// Writes what the socket takes.
-    pub(crate) fn flush(&mut self) -> Result<(), String> {
+    fn flush(&mut self) -> Result<(), String> {
         while self.is_writing() {
             let bytes = if self.large { self.template.bytes() } else { &self.out };
             match self.stream.write(&bytes[self.written..]) {
@@ -164,5 +177,31 @@ fn check(answer: &bytes::Bytes, correlation: i32) -> Result<(), String> {
     match rows.find(|row| row.error_code != 0) {
         Some(row) => Err(format!("Produce to partition {} answered error {}", row.index, row.error_code)),
         None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::load::template::BatchShape;
+    use std::net::TcpListener;
+
+    #[test]
+    fn a_link_fills_its_window_without_waiting_for_an_answer() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        for batch_bytes in [1 << 10, 16 << 10, 128 << 10, 1 << 20] {
+            let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+            let shape = BatchShape::fill(100, batch_bytes);
+            let mut link = Link::new(stream, Template::new("load", 1, &shape), &[0], shape.records).unwrap();
+            // With a blocking socket and a reader, the size of the socket's buffer doesn't matter.
+            link.socket().set_nonblocking(false).unwrap();
+            let (mut server, _) = listener.accept().unwrap();
+            let reader =
+                std::thread::spawn(move || std::io::copy(&mut server, &mut std::io::sink()).unwrap());
+            link.fill(10).unwrap();
+            let expected_bytes = 10 * link.template.bytes().len() as u64;
+            drop(link);
+            assert_eq!(reader.join().unwrap(), expected_bytes, "batches of {batch_bytes} bytes");
+        }
     }
 }

@@ -109,10 +109,7 @@ fn drive(
             figures = mark.as_ref().map(Mark::figures);
         }
         for link in links.iter_mut() {
-            while now < window.end && link.in_flight() < in_flight && link.has_room() {
-                link.send();
-            }
-            link.flush()?;
+            link.fill(if now < window.end { in_flight } else { 0 })?;
         }
         if now >= window.end && links.iter().all(|link| link.in_flight() == 0) {
             break;
