@@ -35,6 +35,7 @@ mod refused_batches;
 mod replica;
 mod restore;
 mod rewrite;
+mod role_end;
 mod segment_export;
 pub(crate) mod served_partitions;
 mod shared_shard;
@@ -66,16 +67,17 @@ mod sync {
 
 pub use clock::SkippedTime;
 pub use driven::{DrivenHost, DrivenNode, DrivenReplica, drive, drive_on_bucket};
-pub use following::{ClusterHost, ReplicaHost, start_on_bucket};
+pub use following::start_on_bucket;
 pub use import::{imported_record, marker_of};
 pub use machine::HostOptions;
 pub use past_state::PastState;
 pub use recovered::{LastWrite, RecoveredLog, end_recovered_log};
 pub use replica::replay;
 pub use restore::import_data_objects;
+pub use role_end::RoleEnd;
 pub use segment_export::export_segments;
 pub use snapshots::Snapshots;
-pub use start::{RunningHost, StartError, start, start_ahead};
+pub use start::{HostThread, RunningHost, StartError, start, start_ahead};
 pub use timeline::{RestorePoint, Timeline, TimelineError};
 pub use watch::{Watch, Watchers};
 
@@ -176,7 +178,7 @@ impl Message {
     }
 }
 
-/// Where the messages of a [`Host`] go.
+/// The role of a [`Host`], which decides where its messages go.
 #[derive(Clone, Debug)]
 enum Backend {
     Leader(Arc<Leader>),
@@ -345,7 +347,7 @@ impl Host {
     fn shared_shard(&self) -> Option<&SharedShard> {
         match &self.backend {
             Backend::Leader(leader) if self.traced.is_none() => leader.shared_shard(),
-            _ => None,
+            Backend::Leader(_) | Backend::Replica(_) => None,
         }
     }
 
@@ -369,14 +371,25 @@ impl Host {
         written.await.map_err(|_| HostError::Gone)
     }
 
+    /// Whether another node writes the log.
+    pub fn is_replica(&self) -> bool {
+        self.replica().is_some()
+    }
+
     /// The replica, if another node writes the log. A replica takes no commands.
     pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
-        if let Backend::Replica(replica) = &self.backend { Some(replica) } else { None }
+        match &self.backend {
+            Backend::Replica(replica) => Some(replica),
+            Backend::Leader(_) => None,
+        }
     }
 
     /// The replicas that wait for a job; none on a replica.
     pub(crate) fn workers(&self) -> Option<&Workers> {
-        if let Backend::Leader(leader) = &self.backend { Some(&leader.workers) } else { None }
+        match &self.backend {
+            Backend::Leader(leader) => Some(&leader.workers),
+            Backend::Replica(_) => None,
+        }
     }
 
     /// Lets the tasks of this runtime write and sync their own commands while the log is idle. The runtime must have

@@ -97,7 +97,7 @@ impl Server {
         let shared = SharedByListeners {
             open: Arc::default(),
             budget: Arc::clone(&context.request_budget),
-            is_in_cluster: !matches!(context.role, Role::Single),
+            is_in_cluster: context.role.is_in_cluster(),
         };
         let mut tasks = Vec::with_capacity(listeners.len());
         for (socket, served) in listeners {
@@ -108,7 +108,7 @@ impl Server {
         let with_files: Vec<_> =
             context.listeners.iter().filter(|served| served.has_files()).cloned().collect();
         let reloading = (!with_files.is_empty()).then(|| tokio::spawn(reload_changed(with_files)));
-        let writes_log = matches!(context.role, Role::Single | Role::Leader(_));
+        let writes_log = context.role.writes_log();
         let background = writes_log.then(|| tokio::spawn(background::run(Arc::clone(&context))));
         membership.iter_mut().for_each(|membership| membership.serve(&context));
         Ok(Server { context, background, membership, listeners: tasks, reloading, _handshakes: handshakes })

@@ -1,7 +1,7 @@
 //! The host releases no reply, of a write or of a read, before the state that it rests on is durable.
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
-use ottla_broker::host::{self, Host, HostError, HostOptions, RunningHost, Snapshots};
+use ottla_broker::host::{self, Host, HostError, HostOptions, RoleEnd, RunningHost, Snapshots};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Server};
 use ottla_core::catalog::{CreateTopics, CreateTopicsReply, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
@@ -184,8 +184,9 @@ async fn a_failed_sync_ends_the_host_without_an_answer() {
         medium.fail_at(medium.steps() + step, Fault::Error);
     }
     assert_eq!(create(&started.host, "b").await, Err(HostError::Gone));
-    let mut failure = started.failure.clone();
-    let why = failure.wait_for(Option::is_some).await.unwrap().clone().unwrap();
+    let mut ended = started.ended.clone();
+    let end = ended.wait_for(Option::is_some).await.unwrap().clone();
+    let Some(RoleEnd::LogFailed(why)) = end else { panic!("the host has ended with {end:?}") };
     assert!(why.contains("segment"), "the message names the file: {why}");
     started.thread.join().unwrap();
     // Nothing that was acknowledged is lost.

@@ -137,13 +137,7 @@ impl Broker {
     /// Waits until the log of the broker fails, after which the process should end, or until a node of a cluster
     /// [has a next role](Broker::has_next_role).
     pub async fn failed(&self) -> BrokerFailure {
-        let mut failure = self.node.failure.clone();
-        let failed = async { failure.wait_for(Option::is_some).await.ok()?.clone() };
-        tokio::select! {
-            biased;
-            fault = self.environment.health.until_yielding() => BrokerFailure(fault.reason),
-            Some(why) = failed => BrokerFailure(why),
-        }
+        BrokerFailure(self.node.until_role_ends().await)
     }
 
     /// After [`Broker::failed`], tells whether the node can continue in another role. A replica's role ends when it
@@ -185,8 +179,10 @@ impl Broker {
             drop(kafka);
             self.node.stop();
         }
-        let failure = self.node.failure.borrow().clone().filter(|_| !has_next_role);
-        failure.map_or(Ok(()), |why| Err(BrokerFailure(why)))
+        match self.node.ended.borrow().clone() {
+            Some(end) if !has_next_role => Err(BrokerFailure(end)),
+            Some(_) | None => Ok(()),
+        }
     }
 }
 

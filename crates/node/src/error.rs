@@ -1,6 +1,7 @@
 //! The errors of a broker in this process.
 
 use crate::config::BadConfig;
+use ottla_broker::host::RoleEnd;
 use std::io;
 
 /// Why a broker did not start.
@@ -46,15 +47,16 @@ pub enum StartError {
     },
 }
 
-/// The log of the broker failed: state in memory may not be on disk, so the broker stopped answering.
+/// Why a broker has stopped responding: its log failed, so that the state in memory may not be on disk, or the role of
+/// a cluster node has ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the log failed, so no more writes are acknowledged: {0}")]
-pub struct BrokerFailure(pub(crate) String);
+#[error("{0}")]
+pub struct BrokerFailure(pub(crate) RoleEnd);
 
 impl BrokerFailure {
     /// What has happened, without its consequence.
     pub fn reason(&self) -> &str {
-        &self.0
+        self.0.reason()
     }
 }
 

@@ -4,7 +4,7 @@ use crate::config::{BadConfig, Config};
 use crate::error::StartError;
 use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{Environment, NodeHost, storage_name};
-use ottla_broker::host::{self, ClusterHost, Host, RunningHost};
+use ottla_broker::host::{self, Host, HostThread, RoleEnd, RunningHost};
 use ottla_broker::{
     AdvertisedAddress, ClusterKey, Context, ContextOptions, Faults, KeptConnections, Limits, Membership,
     NodeHealth, NodeOptions, ServedListener, Server, Trace,
@@ -14,7 +14,6 @@ use ottla_store::{LogReader, OpenError};
 use std::io;
 use std::net::TcpListener;
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
@@ -33,7 +32,10 @@ const RESIGNED_TIME: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) description: String,
-    pub(crate) failure: watch::Receiver<Option<String>>,
+    /// Whether the node has started as a replica. It may not have joined its cluster.
+    pub(crate) is_replica: bool,
+    /// Why the host has ended, once it has.
+    pub(crate) ended: watch::Receiver<Option<RoleEnd>>,
     /// `None` once the node has stopped, like `threads`, and for a replica that stopped before joining its cluster.
     pub(crate) server: Option<Server>,
     #[cfg(feature = "http")]
@@ -42,17 +44,9 @@ pub(crate) struct Node {
     threads: Option<(Runtime, Host, HostThread)>,
     /// None without a cluster.
     key: Option<ClusterKey>,
-    /// `None` outside a cluster, because the reader would keep the data directory locked.
-    reader: Option<LogReader>,
     /// The host of the leader that this replica has become.
     successor: Option<RunningHost>,
     health: NodeHealth,
-}
-
-#[derive(Debug)]
-enum HostThread {
-    Timers(JoinHandle<()>),
-    Follower(JoinHandle<Result<Option<RunningHost>, host::StartError>>),
 }
 
 /// The host of a node, and the reader of its log.
@@ -69,27 +63,19 @@ impl Node {
         faults: &Faults,
         environment: &Environment,
     ) -> Result<Node, StartError> {
-        let (mut node, log) = match host {
-            NodeHost::Single(running) => Node::new(running, HostThread::Timers, None),
-            NodeHost::Cluster(ClusterHost::Leader(running), key) => {
-                Node::new(running, HostThread::Timers, Some(key))
-            }
-            NodeHost::Cluster(ClusterHost::Replica(running), key) => {
-                Node::new(running, HostThread::Follower, Some(key))
-            }
-        }?;
-        node.health = environment.health.clone();
+        let (mut node, log) = Node::new(host, environment.health.clone())?;
         let host = log.host.clone();
-        let mut failure = node.failure.clone();
+        let mut ended = node.ended.clone();
         let served = node.block_on(async {
             tokio::select! {
                 biased;
-                _ = failure.wait_for(Option::is_some), if node.key.is_some() => None,
+                _ = ended.wait_for(Option::is_some), if node.key.is_some() => None,
                 served = serve(config, log, sockets, node.key.clone(), faults, environment) => Some(served),
             }
         });
         node.server = match served {
-            Some(Err(_)) if node.has_next_role() && node.block_on(host.peek(|_, _, _| ())).is_err() => None,
+            // Peek first: a failing leader drops its callers before it reports why, but rejects a peek only afterwards.
+            Some(Err(_)) if node.block_on(host.peek(|_, _, _| ())).is_err() && node.has_next_role() => None,
             served => served.transpose()?,
         };
         #[cfg(feature = "http")]
@@ -97,11 +83,8 @@ impl Node {
         Ok(node)
     }
 
-    fn new<T>(
-        RunningHost { host, reader, failure, description, thread, .. }: RunningHost<T>,
-        kind: fn(JoinHandle<T>) -> HostThread,
-        key: Option<ClusterKey>,
-    ) -> Result<(Node, OpenLog), StartError> {
+    fn new(NodeHost { running, key }: NodeHost, health: NodeHealth) -> Result<(Node, OpenLog), StartError> {
+        let RunningHost { host, reader, ended, description, thread, .. } = running;
         let threads = host.threads();
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(threads.network)
@@ -116,30 +99,44 @@ impl Node {
         }
         let node = Node {
             description,
-            failure,
+            is_replica: host.is_replica(),
+            ended,
             server: None,
             #[cfg(feature = "http")]
             web: None,
             handle: runtime.handle().clone(),
-            threads: Some((runtime, host.clone(), kind(thread))),
-            reader: key.is_some().then(|| reader.clone()),
+            threads: Some((runtime, host.clone(), thread)),
             key,
             successor: None,
-            health: NodeHealth::default(),
+            health,
         };
         Ok((node, OpenLog { host, reader }))
     }
 
-    /// Whether the node continues in another role when its host has ended: as a replica, or as the leader.
-    pub(crate) fn has_next_role(&self) -> bool {
-        self.follows()
-            || self.reader.iter().any(LogReader::is_deposed)
-            || self.health.reason_to_yield().is_some()
+    /// Why the role has ended, if it has. A reason to yield comes first, because the host ends as a result of it.
+    pub(crate) fn role_end(&self) -> Option<RoleEnd> {
+        self.health.reason_to_yield().map(RoleEnd::Yielded).or_else(|| self.ended.borrow().clone())
     }
 
-    /// Whether the node is a replica, or tries to become one.
-    pub(crate) fn follows(&self) -> bool {
-        matches!(self.threads, Some((_, _, HostThread::Follower(_))))
+    /// Waits until there is a [`Node::role_end`].
+    pub(crate) async fn until_role_ends(&self) -> RoleEnd {
+        let mut ended = self.ended.clone();
+        let host_end = async { ended.wait_for(Option::is_some).await.ok()?.clone() };
+        tokio::select! {
+            biased;
+            fault = self.health.until_yielding() => RoleEnd::Yielded(fault),
+            Some(end) = host_end => end,
+        }
+    }
+
+    /// Whether the node continues in another role when this one has ended: as a replica, or as the leader.
+    pub(crate) fn has_next_role(&self) -> bool {
+        match self.role_end() {
+            Some(RoleEnd::TookOver | RoleEnd::Reloading | RoleEnd::Deposed(_) | RoleEnd::Yielded(_)) => true,
+            Some(RoleEnd::LogFailed(_)) => false,
+            // Every end of a replica leads to another role, and its host rejects requests before it reports the end.
+            None => self.is_replica,
+        }
     }
 
     /// Resets the connections of all clients and nodes.
@@ -161,7 +158,7 @@ impl Node {
             self.block_on(web.drain(ottla_web::DRAIN_LIMIT));
         }
         self.kill();
-        Some(NodeHost::Cluster(ClusterHost::Leader(self.successor.take()?), self.key.take()?))
+        Some(NodeHost { running: self.successor.take()?, key: self.key.take() })
     }
 
     #[cfg(feature = "http")]
@@ -176,7 +173,7 @@ impl Node {
             config.http_addresses().filter_map(|address| Some(address.rsplit_once(':')?.0.to_owned()));
         let app = ottla_web::App::new(
             server.context().clone(),
-            self.failure.clone(),
+            self.ended.clone(),
             socket.local_addr()?,
             names.collect(),
         );
@@ -198,8 +195,8 @@ impl Node {
 
     /// Makes the timer thread compute again how long it may sleep.
     pub(crate) fn wake_timers(&self) {
-        if let Some((_, _, HostThread::Timers(timers))) = &self.threads {
-            timers.thread().unpark();
+        if let Some((_, _, thread)) = &self.threads {
+            thread.wake_timers();
         }
     }
 
@@ -234,7 +231,7 @@ impl Node {
     /// Whether the node leads, and another one can take over.
     pub(crate) fn has_replicas(&self) -> bool {
         let context = self.server.as_ref().map(Server::context);
-        self.failure.borrow().is_none()
+        self.ended.borrow().is_none()
             && context.is_some_and(|context| !context.is_replica() && context.nodes().len() > 1)
     }
 
@@ -246,17 +243,14 @@ impl Node {
         let Some((runtime, host, thread)) = self.threads.take() else { return };
         outside_any_runtime(|| runtime.shutdown_timeout(READS_TIMEOUT));
         host.stop();
-        match thread {
-            HostThread::Timers(timers) => drop(timers.join()),
-            HostThread::Follower(follower) => match follower.join() {
-                Ok(Ok(successor)) => self.successor = successor,
-                Ok(Err(host::StartError::Log(OpenError::Outdated))) => {
-                    tracing::info!(target: LOG_TARGET, "loading a newer snapshot")
-                }
-                Ok(Err(error)) => tracing::warn!(target: LOG_TARGET, %error, "the replica has stopped"),
-                // The panic was reported when it happened.
-                Err(_) => {}
-            },
+        match thread.join() {
+            Ok(successor) => self.successor = successor,
+            Err(host::StartError::Log(OpenError::Outdated)) => {
+                tracing::info!(target: LOG_TARGET, "loading a newer snapshot")
+            }
+            // The panic was reported when it happened.
+            Err(host::StartError::Crashed) => {}
+            Err(error) => tracing::warn!(target: LOG_TARGET, %error, "the replica has stopped"),
         }
     }
 }

@@ -2,10 +2,9 @@
 
 use crate::config::Config;
 use crate::error::StartError;
-use crate::storage::{Environment, NodeHost, start_host, storage_name};
-use ottla_broker::host::{ClusterHost, Host, ReplicaHost, RunningHost};
+use crate::storage::{Environment, start_host, storage_name};
+use ottla_broker::host::{Host, HostThread, RoleEnd, RunningHost};
 use ottla_store::LogReader;
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
@@ -22,8 +21,8 @@ pub struct OfflineLog {
     pub reader: LogReader,
     /// The folder or the bucket, for messages.
     pub place: String,
-    failure: watch::Receiver<Option<String>>,
-    thread: Option<JoinHandle<()>>,
+    ended: watch::Receiver<Option<RoleEnd>>,
+    thread: Option<HostThread>,
 }
 
 impl OfflineLog {
@@ -33,36 +32,34 @@ impl OfflineLog {
     /// A broker runs there, or the data cannot be read.
     pub fn open(config: &Config) -> Result<OfflineLog, StartError> {
         let place = storage_name(config);
-        let RunningHost { host, reader, failure, thread, .. } =
-            match start_host(config, &Environment::offline())? {
-                NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) => running,
-                NodeHost::Cluster(ClusterHost::Replica(replica), _) => {
-                    take_over(replica).map_err(|source| StartError::Data { place: place.clone(), source })?
-                }
-            };
-        Ok(OfflineLog { host, reader, place, failure, thread: Some(thread) })
+        let mut running = start_host(config, &Environment::offline())?.running;
+        if running.host.is_replica() {
+            running =
+                take_over(running).map_err(|source| StartError::Data { place: place.clone(), source })?;
+        }
+        let RunningHost { host, reader, ended, thread, .. } = running;
+        Ok(OfflineLog { host, reader, place, ended, thread: Some(thread) })
     }
 
     /// Why the log has failed, if it has.
     pub fn failure(&self) -> Option<String> {
-        self.failure.borrow().clone()
+        self.ended.borrow().as_ref().map(|end| end.reason().to_owned())
     }
 }
 
 impl Drop for OfflineLog {
     fn drop(&mut self) {
         self.host.stop();
-        drop(self.thread.take().map(JoinHandle::join));
+        drop(self.thread.take().map(HostThread::join));
     }
 }
 
 /// Follows the log until its leader has been silent for its lease.
-fn take_over(replica: ReplicaHost) -> Result<RunningHost, Box<dyn std::error::Error + Send + Sync>> {
+fn take_over(replica: RunningHost) -> Result<RunningHost, Box<dyn std::error::Error + Send + Sync>> {
     let deadline = Instant::now() + TAKEOVER_TIMEOUT;
     while !replica.thread.is_finished() && Instant::now() < deadline {
         std::thread::sleep(TAKEOVER_POLL_INTERVAL);
     }
     replica.host.stop();
-    let leader = replica.thread.join().map_err(|_| "the log follower thread crashed")??;
-    Ok(leader.ok_or("a cluster node is still running")?)
+    Ok(replica.thread.join()?.ok_or("a cluster node is still running")?)
 }

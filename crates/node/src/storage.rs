@@ -9,7 +9,7 @@ use crate::config::{BadConfig, Config, Durability, Storage};
 use crate::error::StartError;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
+use ottla_broker::host::{self, HostOptions, RunningHost, SkippedTime, Snapshots};
 use ottla_broker::{ClusterKey, FaultKind, HeardAnnouncements, NodeFault, NodeHealth};
 use ottla_bucket::{ClockSkew, WalOutage};
 use ottla_core::config::Settings;
@@ -50,22 +50,10 @@ impl Environment {
 
 /// A host that runs.
 #[derive(Debug)]
-pub(crate) enum NodeHost {
-    Single(RunningHost),
-    Cluster(ClusterHost, ClusterKey),
-}
-
-impl NodeHost {
-    pub(crate) fn stop(&self) {
-        self.host().stop();
-    }
-
-    fn host(&self) -> &Host {
-        match self {
-            NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) => &running.host,
-            NodeHost::Cluster(ClusterHost::Replica(running), _) => &running.host,
-        }
-    }
+pub(crate) struct NodeHost {
+    pub(crate) running: RunningHost,
+    /// `None` outside a cluster.
+    pub(crate) key: Option<ClusterKey>,
 }
 
 pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<NodeHost, StartError> {
@@ -89,13 +77,12 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
         }
         match open(location.clone(), options.clone(), environment.skipped_time.clone(), random()?) {
             Ok(started) => {
-                if let NodeHost::Single(running) | NodeHost::Cluster(ClusterHost::Leader(running), _) =
-                    &started
-                {
-                    log_recovery(config, &running.recovered, begun);
-                    first_user::create_if_missing(config, &running.host).inspect_err(|_| started.stop())?;
+                let RunningHost { host, recovered, .. } = &started.running;
+                if !host.is_replica() {
+                    log_recovery(config, recovered, begun);
+                    first_user::create_if_missing(config, host).inspect_err(|_| host.stop())?;
                 }
-                first_user::warn_if_missing(config, &options.settings, started.host());
+                first_user::warn_if_missing(config, &options.settings, host);
                 return Ok(started);
             }
             Err(host::StartError::Log(OpenError::Outdated)) => {
@@ -141,12 +128,12 @@ fn open(
     new_secret: [u8; 32],
 ) -> Result<NodeHost, host::StartError> {
     let Location::Bucket(bucket) = location else {
-        return host::start_ahead(location, options, skipped).map(NodeHost::Single);
+        return Ok(NodeHost { running: host::start_ahead(location, options, skipped)?, key: None });
     };
     let key = ClusterKey::new(&bucket.cluster_secret(new_secret)?)?;
     let shared = ottla_broker::shared_settings(&options.settings, &key)
         .map_err(|error| host::StartError::Settings(error.to_string()))?;
-    Ok(NodeHost::Cluster(host::start_on_bucket(bucket, options, shared, skipped)?, key))
+    Ok(NodeHost { running: host::start_on_bucket(bucket, options, shared, skipped)?, key: Some(key) })
 }
 
 fn location(

@@ -5,6 +5,7 @@ use crate::error::HttpError;
 use crate::history::History;
 use axum::http::StatusCode;
 use ottla_broker::Context;
+use ottla_broker::host::RoleEnd;
 use ottla_broker::registry::Registry;
 use std::fmt;
 use std::hash::{BuildHasher, Hash, RandomState};
@@ -20,8 +21,8 @@ const SEARCH_THREADS: usize = 2;
 /// The state that every handler shares.
 pub struct App {
     pub(crate) broker: Arc<Context>,
-    /// A message once the log has failed.
-    pub(crate) failure: watch::Receiver<Option<String>>,
+    /// Why the host has ended, once it has.
+    pub(crate) ended: watch::Receiver<Option<RoleEnd>>,
     /// The result of the last readiness check for the metrics.
     pub(crate) was_ready: AtomicBool,
     pub(crate) started: Instant,
@@ -46,12 +47,12 @@ pub struct App {
 }
 
 impl App {
-    /// The state of a server. `failure` holds a message once the broker's log has failed. `address` is where HTTP
+    /// The state of a server. `ended` says why the broker's host has ended, once it has. `address` is where HTTP
     /// listens. `names` are host names that a request may use besides IP addresses, localhost and the broker's
     /// advertised name.
     pub fn new(
         broker: Arc<Context>,
-        failure: watch::Receiver<Option<String>>,
+        ended: watch::Receiver<Option<RoleEnd>>,
         address: SocketAddr,
         mut names: Vec<String>,
     ) -> App {
@@ -67,7 +68,7 @@ impl App {
             republishing: tokio::sync::Mutex::default(),
             search_slots: Arc::new(Semaphore::new(SEARCH_THREADS)),
             broker,
-            failure,
+            ended,
             was_ready: AtomicBool::new(true),
             started: Instant::now(),
             address,

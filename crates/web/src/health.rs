@@ -54,8 +54,8 @@ pub(crate) async fn is_ready_for_scrape(app: &Arc<App>) -> bool {
 
 /// Probes the request path, then waits until the whole log is durable. The error says which stage failed.
 pub(crate) async fn readiness(app: &App) -> Result<(), String> {
-    if let Some(why) = app.failure.borrow().clone() {
-        return Err(format!("the log failed, so no more writes are acknowledged: {why}"));
+    if let Some(end) = app.ended.borrow().clone() {
+        return Err(end.to_string());
     }
     timeout(MEMORY_TIMEOUT, probe_request_path(&app.broker)).await.map_err(|_| {
         format!(

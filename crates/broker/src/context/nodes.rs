@@ -23,6 +23,24 @@ pub(crate) enum Role {
     Resigned,
 }
 
+impl Role {
+    /// Whether the node belongs to a cluster, even if it is the only live node.
+    pub(crate) fn is_in_cluster(&self) -> bool {
+        match self {
+            Role::Single => false,
+            Role::Leader(_) | Role::Replica(_) | Role::Resigned => true,
+        }
+    }
+
+    /// Whether the node's own host accepts commands.
+    pub(crate) fn writes_log(&self) -> bool {
+        match self {
+            Role::Single | Role::Leader(_) => true,
+            Role::Replica(_) | Role::Resigned => false,
+        }
+    }
+}
+
 /// Where partitions are, as Metadata shows it to a client that names no zone.
 #[derive(Debug)]
 pub struct Placement(Brokers);
@@ -42,7 +60,10 @@ impl Context {
 
     /// Whether another node writes the log.
     pub fn is_replica(&self) -> bool {
-        matches!(self.role, Role::Replica(_))
+        match self.role {
+            Role::Replica(_) => true,
+            Role::Single | Role::Leader(_) | Role::Resigned => false,
+        }
     }
 
     /// The open connections to other nodes that carry the requests of a replica's client.
@@ -52,18 +73,13 @@ impl Context {
 
     /// The live nodes of the cluster, by id; none for a broker on a disk or in memory.
     pub fn nodes(&self) -> Vec<Node> {
-        match self.role {
-            Role::Single => Vec::new(),
-            Role::Leader(_) | Role::Replica(_) | Role::Resigned => {
-                self.host.settings().nodes().borrow().clone()
-            }
-        }
+        if self.role.is_in_cluster() { self.host.settings().nodes().borrow().clone() } else { Vec::new() }
     }
 
     /// Whether this broker, or a live node of its cluster, has the id.
     pub(crate) fn has_node(&self, id: i32) -> bool {
         id == self.node_id
-            || !matches!(self.role, Role::Single)
+            || self.role.is_in_cluster()
                 && self.host.settings().nodes().borrow().iter().any(|node| node.id == id)
     }
 
@@ -75,7 +91,7 @@ impl Context {
 
     /// The brokers that the client of a session sees.
     pub(crate) fn brokers(&self, session: &Session) -> Brokers {
-        if let Role::Single = self.role {
+        if !self.role.is_in_cluster() {
             return self.single_broker(session.advertised());
         }
         Brokers::of(&self.host.settings().placed_nodes(), session.listener_name(), &session.client_id)
@@ -83,7 +99,7 @@ impl Context {
 
     /// The placement of partitions at the first listener.
     pub fn placement(&self) -> Placement {
-        Placement(match self.listeners.first().filter(|_| !matches!(self.role, Role::Single)) {
+        Placement(match self.listeners.first().filter(|_| self.role.is_in_cluster()) {
             Some(listener) => Brokers::of(&self.host.settings().placed_nodes(), listener.name(), ""),
             None => self.single_broker(self.advertised()),
         })

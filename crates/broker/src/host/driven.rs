@@ -7,7 +7,7 @@ use super::mailbox::Wakeup;
 use super::replica::Replica;
 use super::start::open_at;
 use super::stored::read_plan;
-use super::{Host, HostOptions, SkippedTime};
+use super::{Host, HostOptions, RoleEnd, SkippedTime};
 use bytes::Bytes;
 use ottla_core::Shard;
 use ottla_core::maintenance::{JobId, JobKind};
@@ -25,7 +25,7 @@ pub struct DrivenHost {
     machine: Machine,
     host: Host,
     wake: Arc<Notify>,
-    failure: watch::Receiver<Option<String>>,
+    ended: watch::Receiver<Option<RoleEnd>>,
     recovered: RecoveryReport,
 }
 
@@ -59,9 +59,9 @@ fn lead(
     now: Millis,
 ) -> Result<DrivenHost, OpenError> {
     let wake = Arc::new(Notify::new());
-    let Ready { machine, host, failure, recovered } =
+    let Ready { machine, host, ended, recovered } =
         prepare(shard, open, options, &|| now, Wakeup::Driver(Arc::clone(&wake)))?;
-    Ok(DrivenHost { machine, host, wake, failure, recovered })
+    Ok(DrivenHost { machine, host, wake, ended, recovered })
 }
 
 impl DrivenHost {
@@ -95,7 +95,7 @@ impl DrivenHost {
 
     /// Why the log failed, if it did. A real process would exit.
     pub fn failure(&self) -> Option<String> {
-        self.failure.borrow().clone()
+        self.ended.borrow().as_ref().map(|end| end.reason().to_owned())
     }
 
     /// The state as it is, durable or not.

@@ -5,8 +5,8 @@ use super::clock::{Clock, SkippedTime};
 use super::import::check_servable;
 use super::machine::{HostOptions, OpenLogFn};
 use super::replica::{Replica, replay};
-use super::start::{RunningHost, StartError, launch};
-use super::{Backend, Host};
+use super::start::{HostThread, RunningHost, StartError, launch};
+use super::{Backend, Host, RoleEnd};
 use ottla_core::Shard;
 use ottla_core::nodes::check_settings;
 use ottla_store::{BucketOptions, FollowStep, LogFollower, OpenError, RecoveryReport, ReplayItem};
@@ -27,20 +27,7 @@ const SLOTS_BETWEEN_CLEANUPS: usize = 256;
 /// A cleanup visits every run, so cleanups are at least `runs / RUNS_PER_SLOT` slots apart.
 const RUNS_PER_SLOT: usize = 64;
 
-/// The host of a replica. [`RunningHost::failure`] holds a message when the replica has ended. Its thread returns the
-/// host of the leader if the node has taken over, and none after [`Host::stop`].
-pub type ReplicaHost = RunningHost<Result<Option<RunningHost>, StartError>>;
-
-/// The role in which a node on a bucket has started.
-#[derive(Debug)]
-pub enum ClusterHost {
-    /// The node writes the log.
-    Leader(RunningHost),
-    /// Another node writes the log.
-    Replica(ReplicaHost),
-}
-
-/// Replays the log in a bucket to its end, and starts the host.
+/// Replays the log in a bucket to its end, and starts the host. [`Host::is_replica`] tells its role.
 ///
 /// # Errors
 /// The log cannot be opened, the node does not fit its cluster, or the system gives no thread.
@@ -49,7 +36,7 @@ pub fn start_on_bucket(
     options: HostOptions,
     shared: SharedSettings,
     skipped: SkippedTime,
-) -> Result<ClusterHost, StartError> {
+) -> Result<RunningHost, StartError> {
     let description = format!("a replica of {}", bucket.client.bucket.url());
     // An offline command does not have the nodes' settings. It serves no clients and declares no settings.
     let shared = Some(shared).filter(|_| !options.log.is_offline);
@@ -57,23 +44,26 @@ pub fn start_on_bucket(
         read_and_claim_if(bucket, &options, &|shard| check_fit(shard, shared.as_ref()).is_ok())?;
     check_fit(&shard, shared.as_ref())?;
     if has_claimed {
-        return lead(follower, shard, options, skipped).map(ClusterHost::Leader);
+        return lead(follower, shard, options, skipped);
     }
     let reader = follower.reader(runs_of(&shard))?;
     let end = follower.end();
     let (replica, host) = replica_host(shard, &follower, skipped.clone());
-    let (ended, failure) = watch::channel(None);
+    let (sender, ended) = watch::channel(None);
     let thread = std::thread::Builder::new().name("ottla-follow".to_owned()).spawn(move || {
-        let end = ReplicaEnd { replica, ended };
+        let mut end = ReplicaEnd { replica, cause: RoleEnd::Reloading, sender };
         let has_claimed = follow(&mut follower, &end.replica, shared.as_ref())?;
         let shard = end.replica.take_shard().filter(|_| has_claimed);
+        if shard.is_some() {
+            end.cause = RoleEnd::TookOver;
+        }
         let settings = Arc::clone(&end.replica.settings);
         drop(end);
         let leader = shard.map(|shard| lead(follower, shard, options, skipped)).transpose()?;
         Ok(leader.inspect(|leader| leader.host.settings().former_leaders.inherit(&settings.former_leaders)))
     })?;
     let recovered = RecoveryReport { end, ..RecoveryReport::default() };
-    Ok(ClusterHost::Replica(RunningHost { host, reader, failure, recovered, description, thread }))
+    Ok(RunningHost { host, reader, ended, recovered, description, thread: HostThread(thread) })
 }
 
 /// A node that is incompatible with its cluster must neither serve clients nor claim the log (C-37).
@@ -137,13 +127,14 @@ pub(super) fn replica_host(
 /// Ends the replica when its thread stops following, also after an error or a panic.
 struct ReplicaEnd {
     replica: Arc<Replica>,
-    ended: watch::Sender<Option<String>>,
+    cause: RoleEnd,
+    sender: watch::Sender<Option<RoleEnd>>,
 }
 
 impl Drop for ReplicaEnd {
     fn drop(&mut self) {
         self.replica.take_shard();
-        self.ended.send_replace(Some("the node has stopped following the leader".to_owned()));
+        self.sender.send_replace(Some(self.cause.clone()));
     }
 }
 

@@ -23,7 +23,7 @@ use super::space::Space;
 use super::submission::Pending;
 use super::tail::Throttle;
 use super::waiting::WaitingProduces;
-use super::{Backend, Host, Leader, Message, ReadScope, ReadShard, TraceNotes, reach};
+use super::{Backend, Host, Leader, Message, ReadScope, ReadShard, RoleEnd, TraceNotes, reach};
 use crate::Metrics;
 use crate::observe::trace::Stage;
 use ottla_core::config::Settings;
@@ -63,7 +63,7 @@ impl<F: FnOnce(&mut Shard, Callbacks) -> Result<OpenLog, OpenError>> OpenLogFn f
 pub(super) struct Ready {
     pub(super) machine: Machine,
     pub(super) host: Host,
-    pub(super) failure: watch::Receiver<Option<String>>,
+    pub(super) ended: watch::Receiver<Option<RoleEnd>>,
     pub(super) recovered: RecoveryReport,
 }
 
@@ -84,7 +84,7 @@ pub(super) fn prepare(
         true => ProtectionTimer::default(),
         false => ProtectionTimer::start(now(), &mut shard, &log),
     };
-    let (failure, failure_seen) = watch::channel(None);
+    let (ended, end_seen) = watch::channel(None);
     let metrics = Arc::new(Metrics::new());
     let settings = Arc::new(LiveSettings::new(&shard));
     let history = HistoryTimer::new(now(), &shard, &log, options.log.is_offline);
@@ -122,7 +122,7 @@ pub(super) fn prepare(
         outbox: Outbox::new(log.assembler()),
         log,
         inbox,
-        failure,
+        ended,
         effects: Effects::default(),
         tickets: BTreeMap::new(),
         next_ticket: 0,
@@ -137,7 +137,7 @@ pub(super) fn prepare(
     let workers = Arc::clone(&machine.rewriter.workers);
     let leader = Leader::new(mailbox, machine.shard.shared(), workers, machine.log.caller_writer());
     let host = Host { backend: Backend::Leader(Arc::new(leader)), metrics, settings, traced: None };
-    Ok(Ready { machine, host, failure: failure_seen, recovered })
+    Ok(Ready { machine, host, ended: end_seen, recovered })
 }
 
 fn log_callbacks(mailbox: &Mailbox) -> Callbacks {
@@ -173,7 +173,7 @@ pub(super) struct Machine {
     /// See [`Options::is_offline`].
     pub(super) is_offline: bool,
     pub(super) erasure: Erasure,
-    failure: watch::Sender<Option<String>>,
+    ended: watch::Sender<Option<RoleEnd>>,
     effects: Effects,
     tickets: BTreeMap<TicketId, (Pending, TraceNotes)>,
     next_ticket: u64,
@@ -480,7 +480,9 @@ impl Machine {
         self.waiting.clear();
         self.deferred.clear();
         self.tickets.clear();
-        self.failure.send_replace(Some(why));
+        let is_deposed = self.log.reader().is_deposed();
+        let end = if is_deposed { RoleEnd::Deposed(why) } else { RoleEnd::LogFailed(why) };
+        self.ended.send_replace(Some(end));
     }
 }
 

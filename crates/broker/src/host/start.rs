@@ -1,12 +1,12 @@
 //! Starts a host with threads: opens the log, and puts the state machine with a clock into its lock.
 
-use super::Host;
 use super::clock::{Clock, SkippedTime};
 use super::erasure::mark_of;
 use super::lock::{self, FollowUp, MachineLock, Run};
 use super::machine::{HostOptions, Machine, OpenLogFn, Ready, prepare};
 use super::mailbox::Wakeup;
 use super::replica::replay;
+use super::{Host, RoleEnd};
 use crate::observe::serial_time::TurnMeter;
 use ottla_core::Shard;
 use ottla_store::{Location, Log, LogReader, OpenError, Options, RecoveryReport, ReplayItem};
@@ -34,24 +34,50 @@ pub enum StartError {
     /// The node's settings are incompatible with its cluster. The message lists the keys.
     #[error("{0}")]
     Settings(String),
+    /// The thread of the host has panicked.
+    #[error("the thread of the host crashed")]
+    Crashed,
 }
 
 /// A running host and its resources.
 #[derive(Debug)]
-pub struct RunningHost<T = ()> {
+pub struct RunningHost {
     /// The handle.
     pub host: Host,
     /// Reads batches from the log.
     pub reader: LogReader,
-    /// Holds a message once the log has failed. The process should then exit, because the state in memory may not be on
-    /// disk.
-    pub failure: watch::Receiver<Option<String>>,
+    /// Says why the host has ended, unless a leader was stopped without a failure.
+    pub ended: watch::Receiver<Option<RoleEnd>>,
     /// What was found in the log.
     pub recovered: RecoveryReport,
     /// The log and its medium, in a few words.
     pub description: String,
     /// The thread, which ends after [`Host::stop`].
-    pub thread: JoinHandle<T>,
+    pub thread: HostThread,
+}
+
+/// The thread that runs the timers of a leader, or follows the log for a replica.
+#[derive(Debug)]
+pub struct HostThread(pub(super) JoinHandle<Result<Option<RunningHost>, StartError>>);
+
+impl HostThread {
+    /// Waits for the thread to end. Returns the host of the leader if a replica has taken over.
+    ///
+    /// # Errors
+    /// A replica could not follow the log or open it as the leader, or the thread has panicked.
+    pub fn join(self) -> Result<Option<RunningHost>, StartError> {
+        self.0.join().map_err(|_| StartError::Crashed)?
+    }
+
+    /// Whether [`HostThread::join`] would return at once.
+    pub fn is_finished(&self) -> bool {
+        self.0.is_finished()
+    }
+
+    /// Makes a leader compute again how long it may sleep.
+    pub fn wake_timers(&self) {
+        self.0.thread().unpark();
+    }
 }
 
 /// Replays the log, then starts the host's thread. On a bucket, it waits for as long as another node leads.
@@ -105,13 +131,15 @@ pub(super) fn launch(
 ) -> Result<RunningHost, StartError> {
     let lock = Arc::new(MachineLock::new(RUNS_IN_A_ROW));
     let wakeup = Wakeup::Lock(Arc::clone(&lock));
-    let Ready { machine, host, failure, recovered } = prepare(shard, open, options, &|| clock.now(), wakeup)?;
+    let Ready { machine, host, ended, recovered } = prepare(shard, open, options, &|| clock.now(), wakeup)?;
     let reader = machine.log.reader();
     let description = machine.log.describe();
     lock.install(Box::new(ClockedMachine { machine, clock, meter: TurnMeter::new() }));
-    let thread =
-        std::thread::Builder::new().name("ottla-shard".to_owned()).spawn(move || lock.run_timers())?;
-    Ok(RunningHost { host, reader, failure, recovered, description, thread })
+    let thread = std::thread::Builder::new().name("ottla-shard".to_owned()).spawn(move || {
+        lock.run_timers();
+        Ok(None)
+    })?;
+    Ok(RunningHost { host, reader, ended, recovered, description, thread: HostThread(thread) })
 }
 
 /// The state machine with the clock that it runs by.

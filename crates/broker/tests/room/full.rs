@@ -117,7 +117,7 @@ async fn t_170_t_261_a_disk_full_to_the_last_byte_answers_nothing_wrong_and_reco
     // Half a segment of small records was accepted before.
     assert!(committed > 5, "only {committed} commits fitted");
     // The host continues: it reads, and has nothing of the refused commit.
-    assert_eq!(*world.failure.borrow(), None);
+    assert_eq!(*world.ended.borrow(), None);
     assert_eq!(world.read_all(1).await, acknowledged);
     assert_eq!(world.committed(1).await, Some(committed));
     assert_eq!(world.commit(1, 1_000_000).await, Err(HostError::RecordRefused));
@@ -135,7 +135,7 @@ async fn a_record_larger_than_the_log_takes_concerns_nobody_but_who_asked() {
     world.create(1, FOREVER).await;
     let id = "x".repeat(SEGMENT as usize);
     assert_eq!(world.init(&id).await, Err(HostError::RecordRefused));
-    assert_eq!(*world.failure.borrow(), None);
+    assert_eq!(*world.ended.borrow(), None);
     assert_eq!(world.produce(1, None, 0).await, Ok(0));
     assert!(world.init("id").await.is_ok());
     let world = world.crash();

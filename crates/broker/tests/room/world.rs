@@ -1,7 +1,9 @@
 //! A host on a small disk, and the commands that the tests submit to it.
 
 use bytes::Bytes;
-use ottla_broker::host::{self, Host, HostError, HostOptions, NoRoom, RunningHost, Snapshots};
+use ottla_broker::host::{
+    self, Host, HostError, HostOptions, HostThread, NoRoom, RoleEnd, RunningHost, Snapshots,
+};
 use ottla_core::Shard;
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
@@ -22,7 +24,6 @@ use ottla_wire::codec::Compression;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -48,10 +49,10 @@ impl Setup {
 pub(crate) struct World {
     pub(crate) medium: FaultMedium,
     pub(crate) host: Host,
-    pub(crate) failure: watch::Receiver<Option<String>>,
+    pub(crate) ended: watch::Receiver<Option<RoleEnd>>,
     reader: LogReader,
     setup: Setup,
-    thread: JoinHandle<()>,
+    thread: HostThread,
 }
 
 /// The only partition of topic number `topic`.
@@ -74,8 +75,8 @@ impl World {
             snapshots: Snapshots::every(setup.snapshot_bytes),
         };
         let started = host::start(Arc::new(medium.clone()), options).unwrap();
-        let RunningHost { host, reader, failure, thread, .. } = started;
-        World { medium, host, failure, reader, setup, thread }
+        let RunningHost { host, reader, ended, thread, .. } = started;
+        World { medium, host, ended, reader, setup, thread }
     }
 
     /// Stops the process in order and starts the next one.

@@ -1,4 +1,14 @@
 //! Takes a cluster node from one role to the next, and decides which sockets and connections it keeps (decision 65).
+//!
+//! | role | end | clients | next role |
+//! | --- | --- | --- | --- |
+//! | replica | took over | kept | leader |
+//! | replica | reloading | kept | replays the log |
+//! | replica | yielded | released | replays the log |
+//! | leader | deposed | released | replays the log |
+//! | leader | yielded | released | pauses unless another node already leads, then replays the log |
+//!
+//! A node that has replayed the log becomes a replica, or the leader if no other node leads.
 
 use super::expiring::Expiring;
 use crate::config::Config;
@@ -6,6 +16,7 @@ use crate::error::StartError;
 use crate::node::{JOIN_PATIENCE, Node};
 use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{Environment, NodeHost, start_host};
+use ottla_broker::host::RoleEnd;
 use ottla_broker::{FaultKind, KeptConnections, NodeFault};
 use std::time::Duration;
 
@@ -31,8 +42,45 @@ impl RoleStart {
         sockets: Option<Sockets>,
         http: HttpSockets,
     ) -> Result<RoleStart, StartError> {
-        let sockets = sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.stop())?;
+        let sockets =
+            sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.running.host.stop())?;
         Ok(RoleStart { host, sockets: Sockets { http, ..sockets }, connections: None })
+    }
+}
+
+/// How a node leaves its role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Transition {
+    /// The node keeps its sockets and connections.
+    KeepClients,
+    /// The node closes its sockets and connections.
+    ReleaseClients,
+    /// The leader releases its clients, and waits for [`HAND_OVER_PAUSE`].
+    HandOver,
+}
+
+impl Transition {
+    /// `end` is `None` if the replica is still ending, or if the program ends the role of a working node.
+    fn of_replica(end: Option<RoleEnd>) -> Transition {
+        match end {
+            None | Some(RoleEnd::TookOver | RoleEnd::Reloading) => Transition::KeepClients,
+            Some(RoleEnd::Yielded(_)) => Transition::ReleaseClients,
+            Some(end @ (RoleEnd::Deposed(_) | RoleEnd::LogFailed(_))) => {
+                unreachable!("a replica writes no log, but has ended with {end:?}")
+            }
+        }
+    }
+
+    fn of_leader(end: Option<RoleEnd>) -> Transition {
+        match end {
+            Some(RoleEnd::Yielded(fault)) if fault.kind != FaultKind::Deposed => Transition::HandOver,
+            None | Some(RoleEnd::Yielded(_) | RoleEnd::Deposed(_) | RoleEnd::LogFailed(_)) => {
+                Transition::ReleaseClients
+            }
+            Some(end @ (RoleEnd::TookOver | RoleEnd::Reloading)) => {
+                unreachable!("a leader follows no log, but has ended with {end:?}")
+            }
+        }
     }
 }
 
@@ -47,25 +95,32 @@ pub(super) fn next_role(
     mut sockets: Sockets,
     unserved: Option<Expiring<KeptConnections>>,
 ) -> Result<RoleStart, StartError> {
-    let fault = environment.health.reason_to_yield();
-    let hands_over = !node.follows() && fault.as_ref().is_some_and(|fault| fault.kind != FaultKind::Deposed);
+    let was_replica = node.is_replica;
+    let end = node.role_end();
+    let transition = if was_replica { Transition::of_replica(end) } else { Transition::of_leader(end) };
     let http = std::mem::take(&mut sockets.http);
-    let (sockets, connections) = if node.follows() && fault.is_none() {
-        let suspended = node.suspend_clients().map(|connections| Expiring::new(connections, JOIN_PATIENCE));
-        (Some(sockets), suspended.or(unserved))
-    } else {
-        // Closing the log takes many seconds if the bucket is unreachable. Clients must not wait for that, or connect
-        // in the meantime.
-        drop((sockets, unserved));
-        node.release_clients();
-        (None, None)
+    let (sockets, connections) = match transition {
+        Transition::KeepClients => {
+            let suspended =
+                node.suspend_clients().map(|connections| Expiring::new(connections, JOIN_PATIENCE));
+            (Some(sockets), suspended.or(unserved))
+        }
+        Transition::ReleaseClients | Transition::HandOver => {
+            // Closing the log takes many seconds if the bucket is unreachable. Clients must not wait for that, or
+            // connect in the meantime.
+            drop((sockets, unserved));
+            node.release_clients();
+            (None, None)
+        }
     };
+    // A replica may claim the log until its thread has ended, even if it is yielding.
     let successor = node.into_successor();
+    assert!(was_replica || successor.is_none(), "only a replica takes over");
     environment.health.stand_by(None);
     let (host, sockets) = match successor {
         Some(leader) => (leader, sockets),
         None => {
-            if hands_over {
+            if transition == Transition::HandOver {
                 std::thread::sleep(HAND_OVER_PAUSE);
             }
             let sockets = sockets.map(|sockets| Expiring::new(sockets, JOIN_PATIENCE));

@@ -2,7 +2,7 @@
 
 use crate::cluster::requests::{create, produce, produced};
 use crate::cluster::world::{Cluster, eventually};
-use ottla_broker::host::{ClusterHost, Host, Snapshots};
+use ottla_broker::host::{Host, Snapshots};
 use ottla_bucket::{Client, MemoryBucket};
 use ottla_core::nodes::ReserveObjects;
 use ottla_store::{BucketOptions, Callbacks, Location, Log, MemoryMedium, Options, Restore};
@@ -38,7 +38,8 @@ async fn a_node_becomes_a_replica_while_the_leader_writes() {
     let cluster = Cluster::new(&[]);
     let leader = cluster.node().await;
     let (client, slots) = slower_than(&leader.host, &cluster.bucket);
-    let Ok(ClusterHost::Replica(replica)) = cluster.start_host(client) else { panic!("it is no replica") };
+    let replica = cluster.start_host(client).unwrap();
+    assert!(replica.host.is_replica());
     assert!(slots.load(Relaxed) < MAX_SLOTS, "the node has waited until the leader paused");
     replica.host.stop();
 }

@@ -2,7 +2,7 @@
 //!
 //! The clock of the bucket stands still, so a lease ends only when a test advances it.
 
-use ottla_broker::host::{self, ClusterHost, Host, HostOptions, RunningHost, SkippedTime, Snapshots};
+use ottla_broker::host::{self, Host, HostOptions, HostThread, RunningHost, SkippedTime, Snapshots};
 use ottla_broker::{
     AdvertisedAddress, ClusterKey, Context, ContextOptions, HeardAnnouncements, ListenerConfig, Membership,
     NodeHealth, NodeOptions, Server, shared_settings,
@@ -16,7 +16,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex};
-use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -84,7 +83,7 @@ pub(crate) struct Node {
     pub(crate) host: Host,
     pub(crate) health: NodeHealth,
     pub(crate) heard: HeardAnnouncements,
-    follower: Option<JoinHandle<Result<Option<RunningHost>, host::StartError>>>,
+    follower: Option<HostThread>,
 }
 
 impl Drop for Node {
@@ -115,7 +114,7 @@ impl Cluster {
     }
 
     /// Replays the log, but does not join the cluster.
-    pub(crate) fn start_host(&self, mut client: Client) -> Result<ClusterHost, host::StartError> {
+    pub(crate) fn start_host(&self, mut client: Client) -> Result<RunningHost, host::StartError> {
         static NONCE: AtomicU64 = AtomicU64::new(1);
         if self.has_wal {
             client.bucket = Arc::new(crate::cluster::flow::WithWal(client.bucket));
@@ -142,11 +141,9 @@ impl Cluster {
     async fn try_node_at(&self, advertised: Option<SocketAddr>) -> io::Result<Node> {
         let gate = Arc::new(Gate::default());
         let own = Arc::clone(&gate);
-        let (host, reader, follower) =
-            match self.start_host(self.bucket.connect(move |key| own.pass(key)).client()).unwrap() {
-                ClusterHost::Leader(running) => (running.host, running.reader, None),
-                ClusterHost::Replica(running) => (running.host, running.reader, Some(running.thread)),
-            };
+        let RunningHost { host, reader, thread, .. } =
+            self.start_host(self.bucket.connect(move |key| own.pass(key)).client()).unwrap();
+        let follower = host.is_replica().then_some(thread);
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut node = Node {
             server: None,
@@ -198,7 +195,7 @@ impl Cluster {
             self.bucket.sleep(Duration::from_secs(3));
             sleep(Duration::from_millis(20)).await;
         }
-        let running = follower.join().unwrap().unwrap().unwrap();
+        let running = follower.join().unwrap().unwrap();
         node.server.take().unwrap().stop().await;
         node.host = running.host;
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -2,6 +2,7 @@
 
 use super::{Labels, MetricsEncoder};
 use crate::App;
+use ottla_broker::host::RoleEnd;
 use ottla_broker::{ApiMetrics, Metrics};
 use ottla_wire::ApiKey;
 use std::fmt;
@@ -149,7 +150,7 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
 
 pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let reader = app.broker.reader();
-    let failed = u32::from(app.failure.borrow().is_some());
+    let failed = u32::from(app.ended.borrow().as_ref().is_some_and(RoleEnd::is_log_failure));
     encoder.gauge(
         "ottla_log_failed",
         "1 once the log has failed and no more writes are acknowledged",

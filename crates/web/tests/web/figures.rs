@@ -3,6 +3,7 @@
 use crate::web::world::{HOSTILE, World, open_transaction, request};
 use axum::body::Body;
 use axum::http::{Method, StatusCode};
+use ottla_broker::host::RoleEnd;
 use ottla_client::Node;
 use ottla_wire::messages::FetchRequest;
 use ottla_wire::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -87,11 +88,21 @@ async fn errors_are_counted_by_api_and_code() {
 }
 
 #[tokio::test]
+async fn a_takeover_is_not_reported_as_a_failure_of_the_log() {
+    let world = World::new().await;
+    world.ended.send(Some(RoleEnd::TookOver)).unwrap();
+    let ready = world.get("/ready").await;
+    assert_eq!(ready.status, StatusCode::SERVICE_UNAVAILABLE);
+    assert!(ready.json()["error"].as_str().unwrap().contains("becoming the leader"));
+    assert_eq!(series(&world.get("/metrics").await.text)["ottla_log_failed"], 0.0);
+}
+
+#[tokio::test]
 async fn a_broker_whose_log_failed_is_alive_but_not_ready() {
     let world = World::new().await;
     assert_eq!(world.get("/ready").await.status, StatusCode::OK);
     assert_eq!(series(&world.get("/metrics").await.text)["ottla_ready"], 1.0);
-    world.failure.send(Some("syncing log-00000000: no such device".to_owned())).unwrap();
+    world.ended.send(Some(RoleEnd::LogFailed("syncing log-00000000: no such device".to_owned()))).unwrap();
     assert_eq!(world.get("/health").await.status, StatusCode::OK);
     let ready = world.get("/ready").await;
     assert_eq!(ready.status, StatusCode::SERVICE_UNAVAILABLE);

@@ -4,7 +4,7 @@ use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::http::{HeaderMap, Method, Request, StatusCode, header};
 use bytes::Bytes;
-use ottla_broker::host::{self, Host, HostOptions, Snapshots};
+use ottla_broker::host::{self, Host, HostOptions, RoleEnd, Snapshots};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, ListenerConfig, Server};
 use ottla_client::{Client, GroupOffset, Membership, Node, Producer, ProducerOptions, Record};
 use ottla_core::config::Settings;
@@ -30,8 +30,8 @@ pub(crate) struct World {
     pub(crate) router: Router,
     pub(crate) context: Arc<Context>,
     pub(crate) host: Host,
-    /// Says that the log failed.
-    pub(crate) failure: watch::Sender<Option<String>>,
+    /// Says why the host has ended.
+    pub(crate) ended: watch::Sender<Option<RoleEnd>>,
     server: Option<Server>,
 }
 
@@ -88,12 +88,12 @@ impl World {
         let context = Context::new(started.host, started.reader, options).await.unwrap();
         let server = Server::bind_all(listeners, context).unwrap();
         let context = Arc::clone(server.context());
-        let (failure, failed) = watch::channel(None);
+        let (ended, end_seen) = watch::channel(None);
         let names = vec!["Named.Example".to_owned()];
-        let app = App::new(Arc::clone(server.context()), failed, address.parse().unwrap(), names);
+        let app = App::new(Arc::clone(server.context()), end_seen, address.parse().unwrap(), names);
         let client = Client::connect(&bootstrap.to_string()).await.unwrap();
         let app = Arc::new(app.read_only(is_read_only));
-        World { client, router: routes(Arc::clone(&app)), app, context, host, failure, server: Some(server) }
+        World { client, router: routes(Arc::clone(&app)), app, context, host, ended, server: Some(server) }
     }
 
     pub(crate) async fn send(&self, request: Request<Body>) -> Answer {

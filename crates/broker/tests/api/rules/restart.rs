@@ -18,7 +18,6 @@ use ottla_wire::messages::{
 };
 use ottla_wire::{ErrorCode, Text, Uuid};
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use tokio::net::TcpListener;
 
 /// A broker on a disk that keeps only what was synced.
@@ -26,7 +25,7 @@ pub(super) struct Node {
     medium: FaultMedium,
     pub(super) server: Server,
     host: Host,
-    thread: JoinHandle<()>,
+    thread: host::HostThread,
     settings: Settings,
 }
 
