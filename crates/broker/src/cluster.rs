@@ -2,7 +2,7 @@
 //!
 //! The log names the live nodes and the leader's internal address. A replica keeps a session with the leader, and the
 //! leader appends a record when a session begins or ends.
-//! [`crate::peers::requests`] lists the requests, and docs/internals/bucket.md explains the whole.
+//! [`crate::peers::service`] lists the connections, and docs/internals/bucket.md explains the whole.
 
 mod announcements;
 mod health;

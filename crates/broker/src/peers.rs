@@ -10,6 +10,7 @@ pub(crate) mod network;
 pub(crate) mod news;
 pub(crate) mod requests;
 pub(crate) mod routing;
+pub(crate) mod service;
 mod spreading;
 pub(crate) mod upload_policy;
 pub(crate) mod uploads;

@@ -26,8 +26,6 @@ pub use terms::{
     SubjectConfig, SubjectFilter, SubjectVersion, VersionChoice, Visibility,
 };
 
-pub(crate) use forwarding::PURPOSE;
-
 use crate::context::Context;
 use errors::refused;
 use messages::{ChangeRequest, VersionMessage};

@@ -9,6 +9,7 @@ use crate::host::Host;
 use crate::peers::announcer::{LastAnnouncements, MAX_QUEUED};
 use crate::peers::network::{ClusterKey, PeerStream};
 use crate::peers::requests::{self, PeerRequest, in_time};
+use crate::peers::service::PrivateService;
 use ottla_core::transactions::{Announcement, TransactionCommand};
 use ottla_sync::Mutex;
 use ottla_types::record::NodeAddress;
@@ -18,7 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-pub(super) const PURPOSE: &str = "announcements";
 /// How long the leader holds a request while it has nothing to announce.
 const IDLE_WAIT: Duration = Duration::from_secs(2);
 
@@ -75,8 +75,12 @@ impl HeardAnnouncements {
         let mut stream = requests::connect(key, leader).await?;
         let mut recalled = self.all();
         loop {
-            let news: Batch =
-                requests::call_private(&mut stream, PURPOSE, &std::mem::take(&mut recalled)).await?;
+            let news: Batch = requests::call_private(
+                &mut stream,
+                PrivateService::Announcements,
+                &std::mem::take(&mut recalled),
+            )
+            .await?;
             let mut heard = self.0.lock();
             for announcement in news.announcements() {
                 heard.insert(announcement);

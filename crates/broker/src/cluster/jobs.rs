@@ -8,6 +8,7 @@
 use crate::host::{Delegation, Host, JobAssignment, JobOutcome, run_for_leader};
 use crate::peers::network::{ClusterKey, PeerStream};
 use crate::peers::requests::{self, PeerRequest, in_time};
+use crate::peers::service::PrivateService;
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
 use ottla_types::LogPosition;
@@ -18,7 +19,6 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-pub(super) const PURPOSE: &str = "jobs";
 /// How long the leader holds the request of an idle replica, and the time between two reports of a running job.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// A replica that is slow, or cannot write to the bucket, would delay every job that it takes.
@@ -82,7 +82,8 @@ impl Worker {
         let mut outcome = None;
         loop {
             let report = JobReport { is_running: false, outcome: outcome.take() };
-            let JobResponse { assignment } = requests::call_private(&mut stream, PURPOSE, &report).await?;
+            let JobResponse { assignment } =
+                requests::call_private(&mut stream, PrivateService::Jobs, &report).await?;
             let Some(assignment) = assignment else { continue };
             let mut job = Box::pin(self.run(assignment));
             outcome = loop {
@@ -91,7 +92,10 @@ impl Worker {
                 }
                 let report = JobReport { is_running: true, outcome: None };
                 // The leader closes the connection if it has finished the job first.
-                if requests::call_private::<JobResponse>(&mut stream, PURPOSE, &report).await.is_err() {
+                if requests::call_private::<JobResponse>(&mut stream, PrivateService::Jobs, &report)
+                    .await
+                    .is_err()
+                {
                     break None;
                 }
             };

@@ -8,14 +8,15 @@ use super::monitor::Monitor;
 use super::{announcements, jobs, objects, reports, vetting};
 use crate::context::{Context, findings};
 use crate::observe::log_limit::LogLimit;
-use crate::peers::network::{PeerListener, PeerSocket};
+use crate::peers::network::{PeerListener, PeerSocket, PeerStream};
 use crate::peers::requests::{PeerRequest, in_time};
+use crate::peers::service::{PrivateService, Service};
 use crate::quota::reserved_files;
-use crate::registry::{self, Registry};
+use crate::registry::Registry;
 use ottla_sync::Mutex;
 use ottla_types::record::{NodeAddress, SharedSettings};
-use ottla_wire::ApiKey;
 use std::collections::{BTreeSet, VecDeque};
+use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -117,40 +118,44 @@ impl Leader {
         let Some(Ok(request)) = self.until_stop(in_time(PeerRequest::read(&mut stream))).await else {
             return;
         };
-        let host = &self.context.host;
-        let purpose = request.header.client_id.clone();
-        let error = match request.header.api_key {
-            ApiKey::ENVELOPE if purpose.as_deref() == Some(objects::PURPOSE) => {
-                self.until_stop(objects::serve(host, stream, request)).await.and_then(Result::err)
+        let outcome = match request.service() {
+            // It ends by itself after a stop, when its responses are sent.
+            Ok(Service::ForwardedClient) => Some(self.serve_client(stream, request, number).await),
+            Ok(Service::Session) => self.until_stop(self.serve_session(stream, request)).await,
+            Ok(Service::ReadIndex) => {
+                self.until_stop(self.serve_fetches(stream, request, IDLE_TIMEOUT)).await.map(ended)
             }
-            ApiKey::ENVELOPE if purpose.as_deref() == Some(jobs::PURPOSE) => {
-                self.until_stop(jobs::serve(host, stream, request)).await.and_then(Result::err)
+            Ok(Service::Private(service)) => {
+                self.until_stop(self.serve_private(service, stream, request)).await
             }
-            ApiKey::ENVELOPE if purpose.as_deref() == Some(announcements::PURPOSE) => self
-                .until_stop(announcements::serve(&self.context, stream, request))
-                .await
-                .and_then(Result::err),
-            ApiKey::ENVELOPE if purpose.as_deref() == Some(registry::PURPOSE) => {
-                let registry = Registry::new(&self.context);
-                self.until_stop(registry.serve_replica(stream, request)).await.and_then(Result::err)
-            }
-            ApiKey::ENVELOPE if purpose.as_deref() == Some(findings::PURPOSE) => {
-                self.until_stop(findings::serve_replica(host, stream, request)).await.and_then(Result::err)
-            }
-            ApiKey::ENVELOPE if purpose.as_deref() == Some(reports::PURPOSE) => {
-                self.until_stop(reports::respond(&self.monitor, stream, request)).await.and_then(Result::err)
-            }
-            ApiKey::ENVELOPE if purpose.as_deref() == Some(vetting::PURPOSE) => {
-                self.until_stop(vetting::respond(&self.monitor, stream, request)).await.and_then(Result::err)
-            }
-            ApiKey::ENVELOPE => self.serve_client(stream, request, number).await.err(),
-            ApiKey::BROKER_REGISTRATION => {
-                self.until_stop(self.serve_session(stream, request)).await.and_then(Result::err)
-            }
-            _ => {
-                self.until_stop(self.serve_fetches(stream, request, IDLE_TIMEOUT)).await.and_then(Result::err)
-            }
+            Err(error) => Some(Err(error)),
         };
+        let error = outcome.and_then(Result::err);
         tracing::debug!(?error, ?address, "a node's connection was closed");
     }
+
+    async fn serve_private(
+        &self,
+        service: PrivateService,
+        stream: PeerStream,
+        request: PeerRequest,
+    ) -> io::Result<()> {
+        let host = &self.context.host;
+        match service {
+            PrivateService::Objects => ended(objects::serve(host, stream, request).await),
+            PrivateService::Jobs => ended(jobs::serve(host, stream, request).await),
+            PrivateService::Announcements => {
+                ended(announcements::serve(&self.context, stream, request).await)
+            }
+            PrivateService::Registry => Registry::new(&self.context).serve_replica(stream, request).await,
+            PrivateService::Findings => findings::serve_replica(host, stream, request).await,
+            PrivateService::Health => reports::respond(&self.monitor, stream, request).await,
+            PrivateService::Vetting => vetting::respond(&self.monitor, stream, request).await,
+        }
+    }
+}
+
+/// The outcome of a service that only an error ends.
+fn ended(outcome: io::Result<Infallible>) -> io::Result<()> {
+    outcome.map(|never| match never {})
 }

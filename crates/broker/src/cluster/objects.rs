@@ -6,6 +6,7 @@ use crate::host::Host;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest, in_time};
+use crate::peers::service::PrivateService;
 use crate::peers::uploads::Uploads;
 use ottla_core::nodes::{CloseObjects, DATA_OBJECTS_LEVEL, ReserveObjects};
 use ottla_types::record::NodeAddress;
@@ -16,7 +17,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-pub(super) const PURPOSE: &str = "objects";
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// In a request, the numbers that the replica still needs. In a response, new numbers, or none.
@@ -107,7 +107,8 @@ pub(super) async fn keep_numbers(route: &LeaderRoute, leader: &NodeAddress) -> i
     let block = BlockInUse(&route.uploads);
     loop {
         let remaining = ObjectNumbers::from(block.0.remaining_numbers());
-        let ObjectNumbers { start, end } = requests::call_private(&mut stream, PURPOSE, &remaining).await?;
+        let ObjectNumbers { start, end } =
+            requests::call_private(&mut stream, PrivateService::Objects, &remaining).await?;
         if start < end {
             block.0.set_block(start..end);
         }

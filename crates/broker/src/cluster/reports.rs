@@ -6,6 +6,7 @@ use super::monitor::Monitor;
 use crate::observe::node_health::NodeState;
 use crate::peers::network::{PeerListener, PeerStream};
 use crate::peers::requests::{self, LiveNodes, PeerRequest, in_time};
+use crate::peers::service::{PrivateService, Service};
 use ottla_types::record::NodeAddress;
 use std::convert::Infallible;
 use std::io;
@@ -14,7 +15,6 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-pub(super) const PURPOSE: &str = "health";
 const INTERVAL: Duration = Duration::from_secs(1);
 /// A report that takes longer is abandoned and retried, so that the end of a network partition is noticed quickly.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -79,7 +79,10 @@ pub(super) async fn exchange(monitor: &Monitor, address: &NodeAddress) -> io::Re
     let exchange = async {
         let mut stream = requests::connect(&monitor.key, address).await?;
         let own = ReportMessage::from(monitor.report());
-        let other = requests::call_optional::<ReportMessage>(&mut stream, PURPOSE, &own).await?;
+        let level = monitor.host.settings().level();
+        let other =
+            requests::call_optional::<ReportMessage>(&mut stream, PrivateService::Health, &own, level)
+                .await?;
         Ok(other.map(Report::from))
     };
     timeout(TIMEOUT, exchange).await?
@@ -153,7 +156,7 @@ pub(super) async fn accept_reports(monitor: Arc<Monitor>, mut listener: PeerList
         connections.spawn(in_time(async move {
             let mut stream = monitor.key.accept(socket).await?;
             let request = PeerRequest::read(&mut stream).await?;
-            if request.header.client_id.as_deref() != Some(PURPOSE) {
+            if request.service()? != Service::Private(PrivateService::Health) {
                 return Ok(());
             }
             respond(&monitor, stream, request).await

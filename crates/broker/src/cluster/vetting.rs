@@ -5,6 +5,7 @@ use super::monitor::Monitor;
 use super::notices;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
+use crate::peers::service::PrivateService;
 use bytes::Bytes;
 use ottla_core::config::Settings;
 use ottla_core::nodes::SETTINGS_LEVEL;
@@ -15,7 +16,6 @@ use std::io;
 use std::time::Duration;
 use tokio::time::timeout;
 
-pub(super) const PURPOSE: &str = "vetting";
 /// How long the leader looks for the notice. A leader that cannot reach the bucket must still admit a possible
 /// successor.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
@@ -55,9 +55,10 @@ pub(super) async fn find_misfit(
     let position = monitor.host.replica().map_or(0, |replica| replica.applied().0);
     let id @ NoticeId { position, nonce } = notices::new_id(monitor, position, &PROOF);
     monitor.ask_bucket(move |board| board.post(id, &PROOF)).await?;
-    let response =
-        requests::call_optional::<VettingResponse>(&mut stream, PURPOSE, &VettingRequest { position, nonce })
-            .await?;
+    let request = VettingRequest { position, nonce };
+    let level = monitor.host.settings().level();
+    let response: Option<VettingResponse> =
+        requests::call_optional(&mut stream, PrivateService::Vetting, &request, level).await?;
     let lacks_notice = response.as_ref().is_some_and(|response| response.lacks_notice);
     let is_other_bucket = monitor.ask_bucket(move |board| {
         let is_other_bucket = lacks_notice && board.read(id)?.is_some();

@@ -8,14 +8,13 @@ use crate::host::Host;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
+use crate::peers::service::PrivateService;
 use ottla_doctor::{Coverage, Finding, TransactionStory};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The purpose of the connection to the leader. Both messages are JSON.
-pub(crate) const PURPOSE: &str = "findings";
 /// Pages that show findings among other things wait this long for the leader.
 const LEADER_WAIT: Duration = Duration::from_secs(2);
 
@@ -31,6 +30,7 @@ pub struct Diagnosis {
     pub checked: Option<Coverage>,
 }
 
+/// The request to the leader. It is JSON, like the response.
 #[derive(Serialize, Deserialize)]
 struct DiagnosisRequest {
     findings: Vec<Finding>,
@@ -92,7 +92,7 @@ async fn ask_leader(
     let leader = leader.ok_or_else(|| io::Error::other("the cluster has no leader"))?;
     let call = async {
         let mut stream = requests::connect(&route.key, &leader).await?;
-        requests::call_private::<Vec<u8>>(&mut stream, PURPOSE, &request).await
+        requests::call_private::<Vec<u8>>(&mut stream, PrivateService::Findings, &request).await
     };
     Ok(serde_json::from_slice(&tokio::time::timeout(LEADER_WAIT, call).await??)?)
 }

@@ -1,24 +1,9 @@
-//! Requests between nodes. They are Kafka's own messages, so the codec and the microscope know them. The first request
-//! of a connection says what the connection is for:
-//!
-//! | first request | then | purpose |
-//! | --- | --- | --- |
-//! | BrokerRegistration | Fetch, with a wait | the session of a replica, and news of the durable end of the log |
-//! | Fetch | Fetch, without a wait | read indexes |
-//! | Envelope from `NODE:LISTENER` | the frames of one client | requests that only the leader can answer |
-//! | Envelope from `objects` | the same | the numbers of the replica's data objects |
-//! | Envelope from `jobs` | the same | jobs of rewriting and compaction |
-//! | Envelope from `announcements` | the same | the transactions that begin with an early acknowledgement |
-//! | Envelope from `registry` | nothing | one change of the schema registry |
-//! | Envelope from `findings` | nothing | the findings of a replica, and those of the cluster in return |
-//! | Envelope from `health` | nothing | the reports of two nodes about their health |
-//! | Envelope from `vetting` | nothing | the checks before a node first joins |
-//!
-//! The last seven carry private messages in Protocol Buffers. docs/internals/bucket.md lists the fields that have
-//! another meaning than in Kafka.
+//! Requests between nodes. They are Kafka's own messages, so the codec and the microscope know them.
 
 use super::network::{ClusterKey, PeerStream};
+use super::service::{PrivateService, Service};
 use bytes::{BufMut, Bytes, BytesMut};
+use ottla_core::nodes::EARLY_ACKS_LEVEL;
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::frame::{self, Frame, RequestHeader};
 use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse};
@@ -37,6 +22,8 @@ const PREFIX: usize = 4;
 const MAX_FRAME_BYTES: u32 = 512 << 20;
 /// The maximum memory to allocate for a frame before its bytes arrive.
 const FIRST_BUFFER_BYTES: usize = 1 << 20;
+/// Every version that can read this level has the health and vetting services.
+const HEALTH_LEVEL: i16 = EARLY_ACKS_LEVEL;
 
 /// The internal address of the leader that the log names.
 pub(crate) fn leader_address(nodes: &[Node]) -> Option<NodeAddress> {
@@ -141,23 +128,25 @@ async fn call_within<R: Request>(
     R::Response::decode(&mut body, version).map_err(io::Error::other)
 }
 
-/// Sends a private message in an Envelope whose client id is the purpose of the connection, and reads the response.
+/// Sends a private message in an Envelope whose client id is the name of the service, and reads the response.
 pub(crate) async fn call_private<R: prost::Message + Default>(
     stream: &mut PeerStream,
-    purpose: &'static str,
+    service: PrivateService,
     message: &impl prost::Message,
 ) -> io::Result<R> {
-    call_private_within(stream, purpose, message, PEER_TIMEOUT).await
+    call_private_within(stream, service, message, PEER_TIMEOUT).await
 }
 
-/// As [`call_private`], for a purpose that older versions do not know. None if the node closes the connection.
+/// As [`call_private`], for the health and vetting services. A node that lacks them closes the connection, and the
+/// result is then `None`. Such a node can only be part of a cluster whose `level` is low; otherwise that is an error.
 pub(crate) async fn call_optional<R: prost::Message + Default>(
     stream: &mut PeerStream,
-    purpose: &'static str,
+    service: PrivateService,
     message: &impl prost::Message,
+    level: i16,
 ) -> io::Result<Option<R>> {
-    match call_private(stream, purpose, message).await {
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
+    match call_private(stream, service, message).await {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof && level < HEALTH_LEVEL => Ok(None),
         response => response.map(Some),
     }
 }
@@ -165,12 +154,13 @@ pub(crate) async fn call_optional<R: prost::Message + Default>(
 /// As [`call_private`], for a response that may take up to `timeout`.
 pub(crate) async fn call_private_within<R: prost::Message + Default>(
     stream: &mut PeerStream,
-    purpose: &'static str,
+    service: PrivateService,
     message: &impl prost::Message,
     timeout: Duration,
 ) -> io::Result<R> {
     let request = EnvelopeRequest { request_data: message.encode_to_vec().into(), ..Default::default() };
-    let response = call_within(stream, Some(&Text::from_static(purpose)), &request, 0, timeout).await?;
+    let response =
+        call_within(stream, Some(&Text::from_static(service.name())), &request, 0, timeout).await?;
     R::decode(response.response_data.unwrap_or_default()).map_err(io::Error::other)
 }
 
@@ -185,6 +175,11 @@ impl PeerRequest {
         let frame = read_frame(stream).await?.slice(PREFIX..);
         let (header, body) = frame::read_request_header(&frame).map_err(io::Error::other)?;
         Ok(PeerRequest { header, body })
+    }
+
+    /// The service that this request selects, if it is the first of its connection.
+    pub(crate) fn service(&self) -> io::Result<Service> {
+        Service::select(self.header.api_key, self.header.client_id.as_deref().unwrap_or_default())
     }
 
     pub(crate) fn decode<R: Request>(&mut self) -> io::Result<R> {

@@ -9,6 +9,7 @@ use crate::context::Role;
 use crate::peers::forwarding::{LEADER_TIMEOUT, LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
+use crate::peers::service::PrivateService;
 use ottla_core::nodes::REGISTRY_LEVEL;
 use ottla_core::registry::RegistryRefusal;
 use std::io;
@@ -16,8 +17,6 @@ use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::time::{Instant, sleep};
 
-/// The purpose of the connection.
-pub(crate) const PURPOSE: &str = "registry";
 /// How long the leader may take for a change. It covers the time limit of comparisons.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -39,7 +38,7 @@ async fn send(
     let call = async {
         let mut stream = requests::connect(&route.key, &leader).await?;
         *is_sent = true;
-        requests::call_private_within(&mut stream, PURPOSE, request, CHANGE_TIMEOUT).await
+        requests::call_private_within(&mut stream, PrivateService::Registry, request, CHANGE_TIMEOUT).await
     };
     tokio::select! {
         biased;
