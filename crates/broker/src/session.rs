@@ -2,6 +2,9 @@
 //! says of itself.
 
 pub(crate) mod connections;
+mod workarounds;
+
+pub(crate) use workarounds::Workaround;
 
 use crate::fetch::reading::SharedBacklog;
 use crate::fetch::share_session::ShareConnection;
@@ -25,9 +28,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
+use workarounds::ClientLibrary;
 
-/// Characters that are kept of the name and of the version of a client library.
-const MAX_SOFTWARE_CHARS: usize = 100;
 /// A longer pause ends a series of commits.
 const MAX_COMMIT_PAUSE: Duration = Duration::from_secs(300);
 
@@ -46,8 +48,8 @@ pub(crate) struct Session {
     pub(crate) client_id: Text,
     /// The login of a connection that authenticates with SASL.
     login: Option<Arc<Login>>,
-    /// Name and version of the client library, from the first ApiVersions request that has them.
-    software: Arc<OnceLock<[String; 2]>>,
+    /// From the first ApiVersions request that names it.
+    library: Arc<OnceLock<ClientLibrary>>,
     /// Set when the connection opens its first share session.
     pub(crate) share_connection: Arc<OnceLock<ShareConnection>>,
     pub(crate) backlog: SharedBacklog,
@@ -92,7 +94,7 @@ impl Session {
             listener,
             peer,
             client_id: Text::from_static(""),
-            software: Arc::default(),
+            library: Arc::default(),
             share_connection: Arc::default(),
             backlog: Arc::default(),
             login: None,
@@ -122,7 +124,7 @@ impl Session {
             caller: self.caller.clone(),
             client_id: self.client_id.clone(),
             login: self.login.clone(),
-            software: Arc::clone(&self.software),
+            library: Arc::clone(&self.library),
             informed_at: Arc::clone(&self.informed_at),
             ..Session::new(Arc::clone(&self.listener), self.peer)
         }
@@ -279,18 +281,22 @@ impl Session {
 
     /// Notes the client library.
     pub(crate) fn set_software(&self, name: &str, version: &str) {
-        self.software
-            .get_or_init(|| [name, version].map(|text| text.chars().take(MAX_SOFTWARE_CHARS).collect()));
+        self.library.get_or_init(|| ClientLibrary::parse(name, version));
     }
 
     /// The name and the version of the client library, if it has sent them.
     pub(crate) fn software(&self) -> Option<&[String; 2]> {
-        self.software.get()
+        self.library.get().map(|library| &library.software)
+    }
+
+    /// Whether the client is one of those that the workaround is for.
+    pub(crate) fn needs(&self, workaround: Workaround) -> bool {
+        workaround.applies_to(self.library.get(), &self.client_id)
     }
 
     /// The client as telemetry describes it.
     pub(crate) fn identity(&self, instance_id: Uuid) -> ClientIdentity {
-        let software = self.software.get().cloned();
+        let software = self.software().cloned();
         let [software_name, software_version] = software.unwrap_or_else(|| ["unknown"; 2].map(str::to_owned));
         ClientIdentity {
             instance_id,
@@ -304,7 +310,7 @@ impl Session {
 
     /// A reference that is alive until the connection ends.
     pub(crate) fn connection(&self) -> ConnectionRef {
-        Arc::downgrade(&self.software) as ConnectionRef
+        Arc::downgrade(&self.library) as ConnectionRef
     }
 
     /// The client has proved who it is.

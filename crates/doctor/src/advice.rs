@@ -1,61 +1,34 @@
 //! How to fix each mistake, in the terms of the client's library.
 
 use crate::finding::{Client, Code};
+use ottla_types::library::Library;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Library {
-    Java,
-    /// Includes all of its language bindings.
-    Librdkafka,
-    FranzGo,
-    Sarama,
-    KafkaPython,
-    Aiokafka,
-    KafkaJs,
-    Other,
+/// Picks a library's name for a setting, given its names in Java, franz-go, Sarama, Python and KafkaJS.
+fn setting(library: Library, [java, franz_go, sarama, python, kafka_js]: [&'static str; 5]) -> &'static str {
+    match library {
+        Library::Java | Library::Librdkafka | Library::Other => java,
+        Library::FranzGo => franz_go,
+        Library::Sarama => sarama,
+        Library::KafkaPython | Library::Aiokafka => python,
+        Library::KafkaJs => kafka_js,
+    }
 }
 
-impl Library {
-    /// aiokafka and KafkaJS don't send their names in ApiVersions, but their default client ids contain them.
-    fn of(client: &Client) -> Library {
-        let software = client.library.as_ref().unwrap_or(&client.client_id);
-        let names = [
-            ("apache-kafka-java", Library::Java),
-            ("rdkafka", Library::Librdkafka),
-            ("confluent-kafka", Library::Librdkafka),
-            ("kgo", Library::FranzGo),
-            ("sarama", Library::Sarama),
-            ("kafka-python", Library::KafkaPython),
-            ("aiokafka", Library::Aiokafka),
-            ("kafkajs", Library::KafkaJs),
-        ];
-        names.iter().find(|(name, _)| software.contains(name)).map_or(Library::Other, |(_, library)| *library)
-    }
-
-    /// Picks this library's name for a setting, given its names in Java, franz-go, Sarama, Python and KafkaJS.
-    fn setting(self, [java, franz_go, sarama, python, kafka_js]: [&'static str; 5]) -> &'static str {
-        match self {
-            Library::Java | Library::Librdkafka | Library::Other => java,
-            Library::FranzGo => franz_go,
-            Library::Sarama => sarama,
-            Library::KafkaPython | Library::Aiokafka => python,
-            Library::KafkaJs => kafka_js,
-        }
-    }
-
-    fn transactional_id(self) -> &'static str {
-        self.setting([
-            "transactional.id",
-            "kgo.TransactionalID",
-            "Producer.Transaction.ID",
-            "transactional_id",
-            "transactionalId",
-        ])
-    }
+fn transactional_id(library: Library) -> &'static str {
+    let names = [
+        "transactional.id",
+        "kgo.TransactionalID",
+        "Producer.Transaction.ID",
+        "transactional_id",
+        "transactionalId",
+    ];
+    setting(library, names)
 }
 
 pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
-    let library = client.map_or(Library::Other, Library::of);
+    let library = client.map_or(Library::Other, |client| {
+        Library::named_in(client.library.as_ref().unwrap_or(&client.client_id))
+    });
     match code {
         Code::AutoCommit => auto_commit(library),
         Code::OffsetOffByOne => format!(
@@ -76,32 +49,32 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
         }
         Code::NoRewind => no_rewind(library),
         Code::ReadUncommitted => {
-            let setting = library.setting([
+            let setting = setting(library, [
                 "isolation.level=read_committed",
                 "kgo.FetchIsolationLevel(kgo.ReadCommitted())",
                 "Consumer.IsolationLevel = sarama.ReadCommitted",
                 "isolation_level=\"read_committed\"",
-"readUncommitted: false",
+                "readUncommitted: false",
             ]);
             format!("Set {setting} on the consumer, unless it is meant to see aborted records.")
         }
         Code::SharedTransactionalId => format!(
             "Give each running producer its own {}, for example by including the instance name.",
-            library.transactional_id()
+            transactional_id(library)
         ),
         Code::TransactionalIdPerTransaction => format!(
             "Reuse one producer for all of an instance's transactions, with a {} that stays the same across \
              restarts.",
-            library.transactional_id()
+            transactional_id(library)
         ),
         Code::SlowTransactionSteps => slow_steps(library),
         Code::TransactionTimeout => {
-            let setting = library.setting([
+            let setting = setting(library, [
                 "transaction.timeout.ms",
                 "kgo.TransactionTimeout",
                 "Producer.Transaction.Timeout",
                 "transaction_timeout_ms",
-"transactionTimeout",
+                "transactionTimeout",
             ]);
             format!("Process fewer records per transaction, or raise {setting} on the producer.")
         }
@@ -112,7 +85,7 @@ fn fence_former_owner(library: Library) -> String {
     let id_per_partition = format!(
         "one {} per input partition, such as GROUP-TOPIC-PARTITION. When a partition is assigned, start its \
          producer first, and then seek to the committed offset.",
-        library.transactional_id()
+        transactional_id(library)
     );
     match library {
         Library::Java => {
@@ -150,13 +123,16 @@ fn slow_steps(library: Library) -> String {
 }
 
 fn auto_commit(library: Library) -> String {
-    let setting = library.setting([
-        "enable.auto.commit=false",
-        "kgo.DisableAutoCommit()",
-        "Consumer.Offsets.AutoCommit.Enable = false",
-        "enable_auto_commit=False",
-        "autoCommit: false",
-    ]);
+    let setting = setting(
+        library,
+        [
+            "enable.auto.commit=false",
+            "kgo.DisableAutoCommit()",
+            "Consumer.Offsets.AutoCommit.Enable = false",
+            "enable_auto_commit=False",
+            "autoCommit: false",
+        ],
+    );
     let method = match library {
         Library::Java => "sendOffsetsToTransaction",
         Library::Librdkafka | Library::KafkaPython | Library::Aiokafka => "send_offsets_to_transaction",

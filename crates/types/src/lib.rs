@@ -6,6 +6,7 @@ pub mod acl;
 mod batch;
 mod debug_check;
 mod ids;
+pub mod library;
 mod object;
 pub mod record;
 pub mod registry;

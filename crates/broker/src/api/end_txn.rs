@@ -5,9 +5,8 @@ use super::common::diagnosis;
 use super::common::subject::TransactionalId;
 use crate::context::Context;
 use crate::host::HostError;
-use crate::peers::client_library::{is_streams_producer, recovers_from_lost_steps};
 use crate::security::authorizer::{Resource, Rights};
-use crate::session::Session;
+use crate::session::{Session, Workaround};
 use ottla_core::transactions::{EndError, EndTxn, EndTxnReply};
 use ottla_doctor::{Ending, InputPosition, ProducerKey};
 use ottla_types::acl::Operation;
@@ -52,7 +51,11 @@ pub(crate) async fn answer(
         commit: request.committed,
         bump: version >= 5,
         wants_early_acks: ctx.host.settings().early_acks.selects(&request.transactional_id)
-            && (version >= 5 || recovers_from_lost_steps(session.software())),
+            && session.needs(if version >= 5 {
+                Workaround::EarlyAcksAtVersion2
+            } else {
+                Workaround::EarlyAcksAtVersion1
+            }),
     };
     let mut result = ctx.host.submit(end()).await?;
     if is_in_doubt(&result) {
@@ -80,7 +83,7 @@ pub(crate) async fn answer(
                 ctx.metrics().refused_commits.add(1);
                 let refused = diagnosis::request(ctx, session, &request.transactional_id, producer);
                 ctx.host.settings().observe(|observer| observer.lost_steps(&refused));
-                if is_streams_producer(&session.client_id) {
+                if session.needs(Workaround::FenceRefusedCommit) {
                     sleep(STREAMS_FENCING_DELAY).await;
                 }
             } else {
@@ -123,7 +126,7 @@ fn code(error: EndError, version: i16, session: &Session) -> ErrorCode {
         // Only a fatal error leaves the outcome open. The next producer continues from the committed offsets.
         EndError::InDoubt => code(EndError::Fenced, version, session),
         // Kafka Streams shuts down after an abortable error in a commit, but replaces a producer that is fenced.
-        EndError::StepsLost if is_streams_producer(&session.client_id) => {
+        EndError::StepsLost if session.needs(Workaround::FenceRefusedCommit) => {
             code(EndError::Fenced, version, session)
         }
         EndError::StepsLost if version >= 5 => ErrorCode::TRANSACTION_ABORTABLE,

@@ -16,10 +16,9 @@ use crate::fetch::reading::{
 };
 use crate::net::ResponseCharge;
 use crate::observe::reached_limits::Limit;
-use crate::peers::client_library::needs_fetch_error;
 use crate::quota::{self, QuotaKind};
 use crate::security::authorizer::Resource;
-use crate::session::Session;
+use crate::session::{Session, Workaround};
 use ottla_core::partitions::Isolation;
 use ottla_types::acl::Operation;
 use ottla_types::record;
@@ -35,6 +34,8 @@ use tokio::time::Instant;
 const MAX_BYTES: i32 = 55 << 20;
 /// For how long after a takeover a Fetch reports it. By then, KafkaJS has found the new coordinator on its own.
 const TAKEOVER_NOTICE_TIME: Duration = Duration::from_secs(30);
+/// The last version of Fetch that KafkaJS knows.
+const KAFKAJS_FETCH_VERSION: i16 = 11;
 
 pub(crate) async fn answer(
     ctx: &Context,
@@ -104,7 +105,8 @@ async fn respond(
 /// Whether this Fetch fails, so that the client looks for its new coordinator. That happens once for each connection
 /// that is older than the takeover.
 fn reports_takeover(ctx: &Context, client: &Session, version: i16) -> bool {
-    needs_fetch_error(client.software(), version)
+    version == KAFKAJS_FETCH_VERSION
+        && client.needs(Workaround::FailFetchAfterTakeover)
         && (ctx.host.settings().former_leaders.last_takeover())
             .is_some_and(|time| time.elapsed() < TAKEOVER_NOTICE_TIME && client.report_takeover(time))
 }

@@ -10,12 +10,11 @@ use super::common::topic_error;
 use super::describe_cluster::visible_operations;
 use crate::context::{Context, Role, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostError;
-use crate::peers::client_library::{needs_former_leaders, needs_no_leader_epochs};
 use crate::peers::routing::{
     BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS, TopicLayout,
 };
 use crate::security::authorizer::{Resource, Rights};
-use crate::session::Session;
+use crate::session::{Session, Workaround};
 use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::catalog::{
@@ -94,7 +93,7 @@ pub(crate) async fn answer(
         }
     };
     let can_move = !matches!(ctx.role, Role::Single);
-    if can_move && session.software().is_some_and(|[name, version]| needs_no_leader_epochs(name, version)) {
+    if can_move && session.needs(Workaround::HideLeaderEpochs) {
         topics.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|one| one.leader_epoch = -1);
     }
     if request.include_topic_authorized_operations {
@@ -130,7 +129,7 @@ fn named_brokers(
 ) -> Vec<MetadataResponseBroker> {
     let names_topics = request.topics.as_ref().is_some_and(|topics| !topics.is_empty());
     let time = if names_topics { FORMER_LEADER_TIME } else { FORMER_LEADER_TIME_WITHOUT_TOPICS };
-    let needs_absent = session.software().is_some_and(|[name, version]| needs_former_leaders(name, version));
+    let needs_absent = session.needs(Workaround::ListFormerLeaders);
     let former_leaders =
         if needs_absent { ctx.host.settings().former_leaders.within(time) } else { Vec::new() };
     let absent = brokers.absent(&former_leaders, session.listener_name());

@@ -1,5 +1,5 @@
 //! The nodes that have led recently. Clients may still remember one of them as a coordinator, so Metadata continues
-//! to name it to some of them after it has left ([`crate::peers::client_library`]).
+//! to name it to some of them after it has left (`Workaround::ListFormerLeaders`).
 //!
 //! The log does not record when a takeover happened. So each node tracks the leader changes that it sees, and keeps
 //! that list when it becomes the leader.

@@ -4,7 +4,7 @@
 //! A partition goes to the node that a client has assigned it to, and the others are [spread](super::spreading). A
 //! client that names its zone is sent to the nodes of that zone.
 //!
-//! For [some clients](super::client_library), a leader that has left remains among the brokers for a while, without
+//! For some clients (`Workaround::ListFormerLeaders`), a leader that has left remains among the brokers for a while, without
 //! partitions.
 
 use super::spreading::{self, Member};

@@ -9,8 +9,8 @@ use crate::context::Role;
 use crate::host::HostError;
 use crate::net::{Reply, ReplyFuture};
 use crate::observe::metrics::{count_as_wait, with_wait_timer};
-use crate::peers::client_library::needs_forwarding;
 use crate::peers::forwarding::Delivery;
+use crate::session::Workaround;
 use bytes::Bytes;
 use ottla_wire::messages::{MetadataRequest, ProduceRequest};
 use ottla_wire::{ApiKey, ErrorCode, Message, frame};
@@ -18,6 +18,14 @@ use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The requests that an admin client sends to a group coordinator, except OffsetCommit, which members also send.
+const GROUP_ADMINISTRATION: [ApiKey; 5] = [
+    ApiKey::DESCRIBE_GROUPS,
+    ApiKey::CONSUMER_GROUP_DESCRIBE,
+    ApiKey::OFFSET_FETCH,
+    ApiKey::DELETE_GROUPS,
+    ApiKey::OFFSET_DELETE,
+];
 /// How long a request whose host has ended waits for the node to suspend its connection.
 const SUSPENSION_WAIT: Duration = Duration::from_secs(1);
 
@@ -50,7 +58,10 @@ pub(super) async fn outlast_role(answer: ReplyFuture) -> Reply {
 /// `frame` is the whole request without its length prefix.
 pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call, frame: Bytes) -> ReplyFuture {
     let action = match request.on_replica() {
-        OnReplica::Coordinator if needs_forwarding(call.session.software(), call.row.key) => {
+        OnReplica::Coordinator
+            if GROUP_ADMINISTRATION.contains(&call.row.key)
+                && call.session.needs(Workaround::ForwardGroupAdministration) =>
+        {
             OnReplica::Forwarded
         }
         OnReplica::Current

@@ -2,9 +2,8 @@
 
 use crate::context::Context;
 use crate::host::HostError;
-use crate::peers::client_library::needs_former_leaders;
 use crate::peers::routing::FORMER_LEADER_TIME;
-use crate::session::Session;
+use crate::session::{Session, Workaround};
 use ottla_core::Shard;
 use ottla_core::catalog::OFFSETS_TOPIC;
 use ottla_wire::messages::MetadataRequest;
@@ -24,7 +23,7 @@ pub(in crate::api) async fn needs_leader(
     request: &MetadataRequest,
 ) -> Result<bool, HostError> {
     let settings = ctx.host.settings();
-    if session.software().is_some_and(|[name, version]| needs_former_leaders(name, version))
+    if session.needs(Workaround::ListFormerLeaders)
         && settings.former_leaders.may_lack_any(&settings.placed_nodes(), FORMER_LEADER_TIME)
     {
         return Ok(true);
