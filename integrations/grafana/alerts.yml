@@ -87,6 +87,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A transaction has been open for over five minutes. /transactions shows which partitions it is blocking."
+      # The counter starts at 0 with each leader, and the refusals usually precede its first scrape, so increase() would miss them.
+      - alert: OttlaCommitsRefused
+        expr: ottla_early_ack_refused_commits_total > 0 unless ottla_early_ack_refused_commits_total == ottla_early_ack_refused_commits_total offset 1h
+        labels: { severity: critical }
+        annotations:
+          summary: "Commits were refused after several nodes crashed. Applications that did not rewind have lost records; `ottla doctor` names them."
       - alert: OttlaConsumerGroupBehind
         expr: max by (instance, consumergroup, topic) (ottla_consumergroup_lag_seconds{consumergroup!~"ottla-redrive[.].*"}) > 600 and on (instance) ottla_is_leader == 1
         for: 10m

@@ -48,6 +48,12 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
             fence_former_owner(library)
         }
         Code::NoRewind => no_rewind(library),
+        Code::RefusedCommit => {
+            "Check whether the output has the records from the time of the crash. If not, reset the group's offsets \
+             to before it. If the application continues without rewinding after a failed commit, remove this id from \
+             ottla.transactions.early.ack.pattern."
+                .to_owned()
+        }
         Code::ReadUncommitted => {
             let setting = setting(library, [
                 "isolation.level=read_committed",
@@ -112,8 +118,8 @@ fn fence_former_owner(library: Library) -> String {
 fn slow_steps(library: Library) -> String {
     match library {
         Library::Java | Library::Librdkafka | Library::FranzGo => {
-            "Add this id to the broker's ottla.transactions.early.ack.pattern, so that its steps don't wait. A crash \
-             of the leader then aborts its current transaction."
+            "Add this id to the broker's ottla.transactions.early.ack.pattern, so that its steps don't wait for the \
+             log. If several nodes crash together, a commit can then fail, and the application must rewind."
         }
         Library::Sarama | Library::KafkaPython | Library::Aiokafka | Library::KafkaJs | Library::Other => {
             "Process more records per transaction, or give the cluster a WAL."

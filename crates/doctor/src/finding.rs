@@ -32,6 +32,8 @@ pub enum Code {
     OffsetBeyondEnd,
     /// A group reads a partition whose offset its transactions never carry.
     UncommittedPartition,
+    /// The broker has refused a commit after several nodes crashed, and the application had to repeat its input.
+    RefusedCommit,
 }
 
 impl Code {
@@ -49,6 +51,7 @@ impl Code {
         Code::UnfencedOffsets,
         Code::OffsetBeyondEnd,
         Code::UncommittedPartition,
+        Code::RefusedCommit,
     ];
 
     /// The stable name, as in JSON, logs and metrics.
@@ -66,6 +69,7 @@ impl Code {
             Code::UnfencedOffsets => "unfenced-offsets",
             Code::OffsetBeyondEnd => "offset-beyond-end",
             Code::UncommittedPartition => "uncommitted-partition",
+            Code::RefusedCommit => "refused-commit",
         }
     }
 
@@ -96,6 +100,9 @@ impl Code {
             }
             Code::UncommittedPartition => {
                 "A partition is read but never committed, so each restart may process its records again."
+            }
+            Code::RefusedCommit => {
+                "A commit was refused after several nodes crashed, which loses records unless the consumer rewinds."
             }
         }
     }

@@ -89,6 +89,12 @@ impl Findings {
             self.insert(finding.clone());
             return Update::New(Box::new(finding));
         };
+        if symptom.is_all_clear() {
+            known.finding.severity = symptom.severity();
+            known.finding.last_seen_ms = now;
+            known.repetition = Some((symptom, topic));
+            return Update::Repeated;
+        }
         // A weaker symptom must neither replace the evidence of a warning nor keep it from expiring.
         if symptom.severity() < known.finding.severity {
             return Update::Repeated;

@@ -1,6 +1,7 @@
 //! Receives what clients have done, and applies the rules to it. Its memory and its work per event are bounded.
 
 mod ending;
+mod refusals;
 
 use crate::coverage::{CommitCounts, Coverage};
 use crate::event::{
@@ -12,6 +13,7 @@ use crate::story::{InputRow, TransactionStory};
 use crate::symptom::{CommitMoment, Evidence, Symptom, TopicNames};
 use crate::table::Table;
 use crate::uncommitted::UncommittedPartitions;
+use refusals::{ConsumerMove, RefusedInputs};
 use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Arc;
@@ -29,6 +31,7 @@ pub struct Observer {
     /// The transactional id that has last sent the offsets of each member.
     members: Table<Box<str>, Arc<str>>,
     uncommitted: UncommittedPartitions,
+    refused_inputs: RefusedInputs,
     commits: CommitCounts,
     aborts: u64,
     symptoms: Vec<Symptom>,
@@ -43,6 +46,7 @@ impl Default for Observer {
             inputs: Table::new(MAX_INPUT_PARTITIONS),
             members: Table::new(MAX_TRANSACTIONAL_IDS),
             uncommitted: UncommittedPartitions::default(),
+            refused_inputs: RefusedInputs::default(),
             commits: CommitCounts::default(),
             aborts: 0,
             symptoms: Vec::new(),
@@ -138,6 +142,13 @@ impl Observer {
         if membership.group.len().max(membership.member.len()) > MAX_NAME_BYTES {
             return;
         }
+        let offsets: Vec<_> = offsets.collect();
+        for &(partition, offset) in &offsets {
+            self.judge_refused_inputs(
+                partition,
+                ConsumerMove::OffsetSent { group: membership.group, offset },
+            );
+        }
         with_producer(&mut self.producers, request, |producer| {
             let Some(transaction) = producer.continue_transaction(request) else { return };
             for (partition, offset) in offsets {
@@ -170,12 +181,6 @@ impl Observer {
         }
     }
 
-    /// A commit was refused because a crash may have lost its steps. This observer may have seen none of them.
-    pub fn lost_steps(&mut self, request: &TransactionalRequest<'_>) {
-        with_producer(&mut self.producers, request, |producer| _ = producer.continue_transaction(request));
-        self.ended(request.now, request.transactional_id, Ending::LostSteps, &|_, _| InputPosition::Behind);
-    }
-
     /// Ends the open transaction of this id if its timeout has passed, for a caller that is not notified of timeouts.
     pub fn infer_timeout(&mut self, now: i64, transactional_id: &str) {
         let producer = self.producers.get(transactional_id);
@@ -201,6 +206,10 @@ impl Observer {
         partitions: impl Iterator<Item = Partition>,
     ) {
         for partition in partitions.filter(|_| group.len() <= MAX_NAME_BYTES) {
+            self.judge_refused_inputs(
+                partition,
+                ConsumerMove::PositionLookup { host: sender.address.ip(), group },
+            );
             match find(&mut self.inputs, partition, group) {
                 Some(input) => input.handover.request_position(now, input.committed),
                 None => self.uncommitted.watch(sender, group, partition),
@@ -269,6 +278,7 @@ impl Observer {
 
     /// A consumer on this host has received records from this offset on.
     pub fn fetched(&mut self, now: i64, host: IpAddr, partition: Partition, offset: i64) {
+        self.judge_refused_inputs(partition, ConsumerMove::Fetch { host, offset });
         self.inputs
             .get_mut(&partition)
             .into_iter()

@@ -29,6 +29,8 @@ pub(crate) struct Producer {
     is_stuck: bool,
     /// The sequence number of its last abort among all observed aborts, or 0 if it has none.
     pub(crate) last_abort: u64,
+    /// How many input partitions of its refused commits were not seen to be rewound.
+    pub(crate) missing_rewinds: usize,
 }
 
 /// The last times at which the broker itself may have caused trouble for clients.
@@ -87,6 +89,7 @@ impl Producer {
             fencings: VecDeque::new(),
             is_stuck: false,
             last_abort: 0,
+            missing_rewinds: 0,
         }
     }
 

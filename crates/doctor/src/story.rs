@@ -103,7 +103,7 @@ pub(crate) struct Transaction {
     has_more: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct InputRow {
     pub(crate) group: Arc<str>,
     pub(crate) partition: Partition,

@@ -33,6 +33,7 @@ pub(crate) enum Evidence {
     UnfencedHandover,
     BeyondEnd { offset: i64, end: i64, is_certain: bool },
     NeverCommitted { first: i64, others: u64, is_repeated: bool },
+    RefusedCommit { is_rewound: bool },
 }
 
 /// Why a transaction has timed out.
@@ -70,6 +71,7 @@ impl Symptom {
             Evidence::UnfencedHandover => Code::UnfencedOffsets,
             Evidence::BeyondEnd { .. } => Code::OffsetBeyondEnd,
             Evidence::NeverCommitted { .. } => Code::UncommittedPartition,
+            Evidence::RefusedCommit { .. } => Code::RefusedCommit,
         }
     }
 
@@ -84,14 +86,21 @@ impl Symptom {
             | Evidence::SkippedRecords { .. }
             | Evidence::AbortedRecords { .. }
             | Evidence::StepWaits { .. }
+            | Evidence::RefusedCommit { is_rewound: true }
             | Evidence::LateRequest { cause: DelayCause::Broker | DelayCause::Unclear, .. } => Severity::Note,
             Evidence::PlainCommit { .. }
             | Evidence::RepeatedLastRecord { .. }
             | Evidence::RepeatedInput { .. }
             | Evidence::BeyondEnd { .. }
             | Evidence::FencedProducers { .. }
+            | Evidence::RefusedCommit { .. }
             | Evidence::LateRequest { .. } => Severity::Warning,
         }
+    }
+
+    /// Whether it is no further occurrence, but shows that the earlier ones did no harm.
+    pub(crate) fn is_all_clear(&self) -> bool {
+        matches!(self.evidence, Evidence::RefusedCommit { is_rewound: true })
     }
 
     /// The text mentions no resource other than `topic`, so it is safe for any user who may see the finding's fields.
@@ -139,6 +148,7 @@ impl Evidence {
             | Evidence::LateRequest { .. }
             | Evidence::UnfencedHandover
             | Evidence::NeverCommitted { .. }
+            | Evidence::RefusedCommit { .. }
             | Evidence::StepWaits { .. } => None,
         }
     }
@@ -174,6 +184,15 @@ impl Evidence {
             ),
             Evidence::RepeatedInput { .. } => format!(
                 "This transaction wrote output for {records}, after a transaction with another id had committed them."
+            ),
+            Evidence::RefusedCommit { is_rewound } => format!(
+                "The leader and its witness were lost while steps of this producer were acknowledged early, so its \
+                 next commit failed. {}",
+                if is_rewound {
+                    "The consumer then returned to the input of that transaction."
+                } else {
+                    "This node has not seen the consumer return to the input of that transaction."
+                }
             ),
             Evidence::UnfencedHandover => format!(
                 "{place} passed to another transactional id. Its offsets carry no member id, so the broker would \

@@ -418,3 +418,37 @@ fn a_flood_of_notes_is_bounded_and_displaces_no_warning() {
     assert_eq!((findings.len(), findings[0].code), (500, Code::AutoCommit));
     assert!(findings.iter().all(|finding| finding.clients[0].client_id.len() <= 255));
 }
+
+/// The severity of the finding after a refused commit of offset 10, and after what the consumer does next.
+fn after_refused_commit(has_seen_offsets: bool, reaction: impl FnOnce(&mut Run)) -> Severity {
+    let mut run = Run::new();
+    if has_seen_offsets {
+        run.send(10);
+    }
+    run.observer.lost_steps(&request(run.now, &run.id, run.producer));
+    reaction(&mut run);
+    let findings = run.list();
+    let finding = findings.iter().find(|finding| finding.code == Code::RefusedCommit).unwrap();
+    assert_eq!((finding.transactional_id.as_deref(), finding.count), (Some("id"), 1));
+    finding.severity
+}
+
+#[test]
+fn a_refused_commit_is_a_warning_unless_the_consumer_is_seen_to_rewind() {
+    let fetch =
+        |offset| move |run: &mut Run| run.observer.fetched(run.now, sender().address.ip(), INPUT, offset);
+    let look_up =
+        |run: &mut Run| run.observer.positions_requested(run.now, sender(), "group", [INPUT].into_iter());
+    assert_eq!(after_refused_commit(true, fetch(5)), Severity::Note);
+    assert_eq!(after_refused_commit(true, look_up), Severity::Note);
+    assert_eq!(after_refused_commit(true, |run| run.process(10, Ending::Commit)), Severity::Note);
+
+    assert_eq!(after_refused_commit(true, |_| ()), Severity::Warning);
+    assert_eq!(after_refused_commit(true, fetch(10)), Severity::Warning);
+    assert_eq!(after_refused_commit(false, fetch(5)), Severity::Warning);
+    let skip_and_rebalance = |run: &mut Run| {
+        run.process(11, Ending::Commit);
+        look_up(run);
+    };
+    assert_eq!(after_refused_commit(true, skip_and_rebalance), Severity::Warning);
+}

@@ -17,7 +17,9 @@ pub(crate) fn find_in_logs(logs: &[PathBuf]) -> Result<Vec<String>, String> {
         has_content |= !log.is_empty();
         // A kill can cut a character in two.
         let log = String::from_utf8_lossy(&log);
-        warnings.extend(log.lines().filter(|line| line.contains("WARN ottla::doctor:")).map(str::to_owned));
+        // A refused commit is the broker's doing, so that warning blames no application.
+        let is_blame = |line: &&str| line.contains("WARN ottla::doctor:") && !line.contains("refused-commit");
+        warnings.extend(log.lines().filter(is_blame).map(str::to_owned));
     }
     if has_content {
         Ok(warnings)

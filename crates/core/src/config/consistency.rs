@@ -18,6 +18,7 @@ pub const FINDING_CODES: &[&str] = &[
     "unfenced-offsets",
     "offset-beyond-end",
     "uncommitted-partition",
+    "refused-commit",
 ];
 
 impl Settings {
