@@ -13,13 +13,11 @@ ARTIFACTS = [
 # One topic for each of the sink's strategies to name transactions.
 OUTPUTS = ["INCREMENTING", "POOLING"]
 RECORDS_PER_ROUND = 300
-# Flink treats acknowledged records as prepared, so even this pattern must leave its producers out.
-EARLY_ACKS = {"ottla.transactions.early.ack.pattern": ".*"}
 
 
 def witness(run):
     class_path = compile_java("FlinkJob", maven("flink", ARTIFACTS))
-    broker = run.start_broker(EARLY_ACKS if run.against == "ottla" else {})
+    broker = run.start_broker()
     client.create_topics(broker, "input", *OUTPUTS)
     job = run.start("job", java(class_path, f"-Djava.io.tmpdir={run.folder}", "FlinkJob", broker.address))
     values = []
@@ -40,5 +38,4 @@ def witness(run):
         exactly_once(client.read(broker, topic), values, topic)
     aborted = [client.count_aborted(broker, topic) for topic in OUTPUTS]
     check(min(aborted) > 0, f"the failed checkpoint left no aborted records: {aborted}")
-    check("acknowledged early" not in broker.process.output(), "a producer of Flink had early acknowledgements")
     return f"{len(values)} records exactly once in each of 2 sinks; {sum(aborted)} aborted records"

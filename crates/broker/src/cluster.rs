@@ -4,7 +4,6 @@
 //! leader appends a record when a session begins or ends.
 //! [`crate::peers::service`] lists the connections, and docs/internals/bucket.md explains the whole.
 
-mod announcements;
 mod health;
 mod jobs;
 mod leader;
@@ -15,9 +14,10 @@ mod replica;
 mod reports;
 mod settings;
 mod vetting;
+mod witness;
 
-pub use announcements::HeardAnnouncements;
 pub use settings::shared_settings;
+pub use witness::WitnessMemory;
 
 use crate::context::{Context, Role};
 use crate::host::{Host, HostError};
@@ -55,7 +55,7 @@ pub struct NodeOptions {
     /// Receives the node's status. Its owner ends the current role when the node yields.
     pub health: NodeHealth,
     /// Shared across all the roles that the process takes.
-    pub heard: HeardAnnouncements,
+    pub witness: WitnessMemory,
 }
 
 /// A node that the log names as live. Dropping it closes its connections to other nodes.
@@ -96,23 +96,23 @@ impl Membership {
         options: NodeOptions,
         socket: impl Into<PeerListener>,
     ) -> io::Result<Membership> {
-        let NodeOptions { key, zone, listeners, internal, settings, health, heard } = options;
+        let NodeOptions { key, zone, listeners, internal, settings, health, witness } = options;
         let key = key.with_meter(zone.clone().map(|zone| ZoneMeter { host: host.clone(), zone }));
         let max_level = settings.cluster_level_max;
         let shared = shared_settings(&settings, &key).map_err(io::Error::other)?;
         let listeners =
             listeners.iter().map(|one| (one.name().to_owned(), node_address(one.advertised()))).collect();
         let registration = RegisterNode { zone, listeners, internal: None, max_level };
-        let monitor = Arc::new(Monitor::new(host, reader, key, node_address(&internal), health.clone())?);
+        let monitor =
+            Arc::new(Monitor::new(host, reader, key, node_address(&internal), health.clone(), witness)?);
         let mut endless_tasks = JoinSet::new();
         let watching = Arc::clone(&monitor);
         endless_tasks.spawn(async move { match watching.run().await {} });
         let joining =
             Entrant { monitor, socket: socket.into(), registration, settings, shared, health, endless_tasks };
         if host.replica().is_some() {
-            joining.join_as_replica(heard).await
+            joining.join_as_replica().await
         } else {
-            heard.recall_to(host);
             joining.join_as_leader().await
         }
     }
@@ -147,6 +147,7 @@ impl Entrant {
             let monitor = Arc::clone(&monitor);
             endless_tasks.spawn(async move { reports::announce_takeover(&monitor, &predecessor).await });
         }
+        witness::recover_records(&monitor).await.map_err(io::Error::other)?;
         let registration = RegisterNode { internal: Some(address.clone()), ..registration };
         if let Some((_, address)) = registration.listeners.first() {
             host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
@@ -166,7 +167,7 @@ impl Entrant {
         Ok(Membership { node_id, role: Role::Leader(uploads), health, listener, tasks, endless_tasks, stop })
     }
 
-    async fn join_as_replica(self, heard: HeardAnnouncements) -> io::Result<Membership> {
+    async fn join_as_replica(self) -> io::Result<Membership> {
         let Entrant { monitor, socket, registration, settings, shared, health, mut endless_tasks } = self;
         let Monitor { host, reader, key, .. } = &*monitor;
         let replica = Arc::clone(host.replica().ok_or(io::ErrorKind::Unsupported)?);
@@ -185,7 +186,6 @@ impl Entrant {
                 monitor: &monitor,
                 registration,
                 settings: shared,
-                heard,
                 admission,
             };
             let never = tokio::select! {

@@ -23,7 +23,6 @@ use crate::net::{RequestBudget, ResponseBudget};
 use crate::observe::loggers::Loggers;
 use crate::observe::node_health::NodeHealth;
 use crate::observe::trace::{Notes, Trace};
-use crate::peers::announcer::Announcer;
 use crate::peers::handover::Writers;
 use crate::quota::Mutations;
 use crate::security::audit::AuditLog;
@@ -62,8 +61,6 @@ pub struct Context {
     pub(crate) backlog_pacing: Arc<Pacing>,
     /// On a cluster node, the partitions that non-idempotent producers write to.
     pub(crate) writers: Arc<Writers>,
-    /// On the leader of a cluster, tells replicas of the transactions that begin.
-    pub(crate) announcer: Arc<Announcer>,
     /// The threads and the memory for expensive requests.
     pub(crate) work: Work,
     pub(crate) registry: Arc<RegistryResources>,
@@ -147,7 +144,6 @@ impl Context {
             response_budget: ResponseBudget::new(limits.max_response_bytes),
             backlog_pacing: Arc::new(Pacing::new()),
             writers: Arc::default(),
-            announcer: Arc::default(),
             work: Work::new(&limits, (!reader.is_driven()).then(|| host.threads().io)),
             registry: Arc::new(RegistryResources::new(settings.memory.limit)),
             deleted_topics: DeletedTopics::default(),

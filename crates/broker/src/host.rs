@@ -2,7 +2,8 @@
 //!
 //! Each reply is stamped with the log's end position at the time it is computed, and is sent once the log is durable up
 //! to there. So neither writes nor reads expose state that a crash could undo, and no API handler has to wait for
-//! durability itself. The only exception is a transaction step whose reply the core has marked as early.
+//! durability itself. The only exception is a transaction step whose reply the core has marked as early, which
+//! waits for the witness instead.
 
 mod admission;
 mod clock;
@@ -29,6 +30,7 @@ mod outbox;
 mod past_state;
 mod protections;
 pub(crate) mod randomness;
+mod recall;
 mod recent_changes;
 mod recovered;
 mod refused_batches;
@@ -50,6 +52,7 @@ mod turn;
 mod unproven_duplicates;
 mod waiting;
 mod watch;
+mod witness_feed;
 
 pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
@@ -57,6 +60,7 @@ pub(crate) use replica::Replica;
 pub(crate) use rewrite::{Delegation, JobAssignment, JobOutcome, Workers, run_for_leader};
 pub(crate) use space::is_disk_full;
 pub(crate) use unproven_duplicates::{SequencePlace, UnprovenDuplicates};
+pub(crate) use witness_feed::Shipment;
 
 /// The synchronisation primitives of the lock of the state machine.
 mod sync {
@@ -87,14 +91,16 @@ use leader::Leader;
 use ottla_core::config::ThreadPlan;
 use ottla_core::maintenance::JobId;
 use ottla_core::partitions::{Produce, ProduceReply};
-use ottla_core::transactions::TransactionCommand;
+use ottla_core::transactions::WitnessCommand;
 use ottla_core::{Command, Shard};
 use ottla_sync::Mutex;
+use ottla_types::record::LogRecord;
 use ottla_types::{LogPosition, Millis};
 use shared_shard::SharedShard;
 use std::sync::Arc;
 use submission::{LateSubmission, ProduceSubmission, Submission, Submitted};
 use tokio::sync::oneshot;
+use witness_feed::WitnessPoll;
 
 /// Why the host gives no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -144,8 +150,10 @@ enum ReadScope {
 /// Everything that reaches the state machine.
 enum Message {
     Submit(Box<dyn Submission>, TraceNotes),
-    /// A command without a reply.
-    Notify(Box<TransactionCommand>),
+    Witness(Box<WitnessCommand>),
+    WitnessPoll(WitnessPoll),
+    /// See [`Host::append_recalled`].
+    Recalled(Option<Vec<LogRecord>>),
     Produce(Box<ProduceSubmission>),
     Read(ReadScope, ReadShard, TraceNotes),
     Peek(PeekShard),
@@ -234,9 +242,23 @@ impl Host {
         let _ = self.send(Message::Submit(Box::new(Submitted { command, caller }), None));
     }
 
-    /// Submits a command that has no reply, and therefore starts no write by itself. A host that is gone ignores it.
-    pub(crate) fn notify(&self, command: TransactionCommand) {
-        let _ = self.send(Message::Notify(Box::new(command)));
+    /// Appoints or dismisses a witness. A host that is gone ignores it.
+    pub(crate) fn change_witness(&self, command: WitnessCommand) {
+        let _ = self.send(Message::Witness(Box::new(command)));
+    }
+
+    /// Notes that the witness of this term holds the records before the number `confirmed`, and waits until an early
+    /// reply needs further ones. Fails if that term has ended.
+    pub(crate) async fn next_shipment(&self, term: u64, confirmed: u64) -> Result<Shipment, HostError> {
+        let (ship, shipment) = oneshot::channel();
+        self.send(Message::WitnessPoll(WitnessPoll { term, confirmed, ship }))?;
+        shipment.await.map_err(|_| HostError::Gone)
+    }
+
+    /// Gives a new leader the records of its predecessor's witness, or none if they are lost. If the state has a
+    /// witness to recall, the host runs no command, timer or job before this call.
+    pub(crate) fn append_recalled(&self, records: Option<Vec<LogRecord>>) -> Result<(), HostError> {
+        self.send(Message::Recalled(records))
     }
 
     /// Submits a Produce to the core. Unlike [`Host::submit`], it waits for room in the tail of the log, and fails with

@@ -25,7 +25,7 @@ mod session;
 mod work;
 
 pub use api::{LocalRequestError, answer_locally, served_versions};
-pub use cluster::{HeardAnnouncements, Membership, NodeOptions, shared_settings};
+pub use cluster::{Membership, NodeOptions, WitnessMemory, shared_settings};
 pub use console_login::{
     Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, LocalUser, SubjectRight,
 };

@@ -2,7 +2,6 @@
 //!
 //! The sessions between the nodes are in [`crate::cluster`].
 
-pub(crate) mod announcer;
 pub(crate) mod forwarding;
 pub(crate) mod handover;
 pub(crate) mod network;

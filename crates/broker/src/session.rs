@@ -20,11 +20,12 @@ use crate::security::audit;
 use crate::security::caller::Caller;
 use crate::security::listeners::{AdvertisedAddress, Listener};
 use crate::security::login::{Login, SaslMechanism};
+use ottla_core::transactions::ConnectionId;
 use ottla_core::{Attributed, Author};
 use ottla_sync::Mutex;
 use ottla_wire::{Text, Uuid};
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -39,6 +40,7 @@ const MAX_COMMIT_PAUSE: Duration = Duration::from_secs(300);
 /// (S-02).
 #[derive(Clone, Debug)]
 pub(crate) struct Session {
+    pub(crate) id: ConnectionId,
     /// The listener that accepted the connection.
     pub(crate) listener: Arc<Listener>,
     /// The client's address.
@@ -89,7 +91,9 @@ pub(crate) struct ProduceOrder {
 impl Session {
     /// The session of a connection without SASL.
     pub(crate) fn new(listener: Arc<Listener>, peer: SocketAddr) -> Session {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
         Session {
+            id: ConnectionId(NEXT_ID.fetch_add(1, Ordering::Relaxed)),
             caller: Caller::anonymous(listener.name.clone(), peer.ip()),
             listener,
             peer,

@@ -40,14 +40,14 @@ pub const REGISTRY_LEVEL: i16 = 4;
 pub const HISTORY_LEVEL: i16 = 5;
 /// The level from which the schema registry stores default metadata, compatibility groups and the like.
 pub const CONTRACTS_LEVEL: i16 = 6;
-/// The level from which the log holds permits for early acknowledgements.
-pub const EARLY_ACKS_LEVEL: i16 = 7;
-/// The level from which the leader announces transactions to replicas, and permits hold their tags.
-pub const ANNOUNCEMENTS_LEVEL: i16 = 8;
+/// The level from which all nodes exchange reports of their health, and vet a node before it joins.
+pub const HEALTH_LEVEL: i16 = 7;
 /// The level from which the log holds the retention time of an OffsetCommit.
 pub const OFFSET_RETENTION_LEVEL: i16 = 9;
+/// The level from which the log names a witness, without which no step is acknowledged early.
+pub const WITNESS_LEVEL: i16 = 10;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = OFFSET_RETENTION_LEVEL;
+pub const MAX_LEVEL: i16 = WITNESS_LEVEL;
 
 /// How many data object numbers one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

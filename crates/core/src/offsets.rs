@@ -202,7 +202,8 @@ impl Offsets {
             | TransactionRecord::TransactionUpdated(_)
             | TransactionRecord::TransactionExtended(_)
             | TransactionRecord::TransactionForgotten(_)
-            | TransactionRecord::PermitChanged(_) => {}
+            | TransactionRecord::PermitChanged(_)
+            | TransactionRecord::WitnessChanged(_) => {}
         }
     }
 

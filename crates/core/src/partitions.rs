@@ -284,7 +284,8 @@ impl Partitions {
             | TransactionRecord::TransactionUpdated(_)
             | TransactionRecord::TransactionExtended(_)
             | TransactionRecord::TransactionForgotten(_)
-            | TransactionRecord::PermitChanged(_) => {}
+            | TransactionRecord::PermitChanged(_)
+            | TransactionRecord::WitnessChanged(_) => {}
         }
     }
 

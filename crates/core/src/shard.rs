@@ -240,6 +240,12 @@ impl Shard {
     /// Applies a record that the log accepted, live or during replay. This is the only way that durable state changes,
     /// and it cannot fail.
     pub fn apply(&mut self, at: RecordPosition, record: &LogRecord) {
+        self.transactions.count_for_witness(record);
+        self.apply_row(at, record);
+    }
+
+    /// Applies a record of the log or a row of a snapshot.
+    fn apply_row(&mut self, at: RecordPosition, record: &LogRecord) {
         match record {
             LogRecord::Catalog(record) => {
                 self.catalog.apply(record, &self.reach);

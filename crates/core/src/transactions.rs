@@ -9,22 +9,25 @@ mod invariants;
 mod permits;
 mod producer_ids;
 mod transaction;
+mod witness;
 
 pub use command::{
     AbortTransaction, AbortTransactionReply, AddOffsetsToTxn, AddOffsetsToTxnReply, AddPartitionsToTxn,
-    AddPartitionsToTxnReply, Announcement, EndError, EndTxn, EndTxnReply, InitError, InitProducerId,
-    InitProducerIdReply, NotOpen, TransactionCheck, TransactionClaim, TransactionCommand, TransactionError,
+    AddPartitionsToTxnReply, ConnectionId, EarlyAckTerms, EndError, EndTxn, EndTxnReply, InitError,
+    InitProducerId, InitProducerIdReply, NotOpen, TransactionCheck, TransactionClaim, TransactionCommand,
+    TransactionError,
 };
 pub use filter::TransactionFilter;
-pub(crate) use permits::Treatment;
+pub(crate) use permits::{Step, Treatment};
 pub use transaction::Transaction;
+pub use witness::WitnessCommand;
 
 use crate::config::Settings;
 use crate::effect::Effects;
 use crate::reach::Reach;
 use ottla_types::record::{
     LogRecord, SnapshotUnit, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
-    TransactionState, TransactionStatus, TransactionUpdated,
+    TransactionState, TransactionStatus, TransactionUpdated, Witness,
 };
 use ottla_types::{LogPosition, Millis, Offset, ProducerId, TopicPartition};
 use permits::Permits;
@@ -75,6 +78,9 @@ pub struct Transactions {
     /// The others by the time of their last change (T-143).
     idle: BTreeSet<(Millis, String)>,
     permits: Permits,
+    witness: Option<Witness>,
+    /// The term of the last witness that this leader has appointed. Volatile.
+    appointed_term: Option<u64>,
     max_timeout: Millis,
     expiration: Millis,
     /// Epoch of the coordinator in markers (T-121). It is 0 as long as one node coordinates all transactional ids.
@@ -90,6 +96,8 @@ impl Transactions {
             open: BTreeSet::new(),
             idle: BTreeSet::new(),
             permits: Permits::default(),
+            witness: None,
+            appointed_term: None,
             max_timeout: settings.transaction_max_timeout,
             expiration: settings.transactional_id_expiration,
             coordinator_epoch: 0,
@@ -163,11 +171,7 @@ impl Transactions {
                 let reply = self.end_txn(now, &command, others.markers, out);
                 out.reply(ticket, reply);
             }
-            TransactionCommand::WithdrawPermits => self.withdraw_permits(out),
-            TransactionCommand::Announced { announcement, is_complete } => {
-                self.note_announced(&announcement, is_complete);
-            }
-            TransactionCommand::Recalled(announcement) => self.resolve_doubt(&announcement, out),
+            TransactionCommand::Witness(command) => self.step_witness(command, out),
             TransactionCommand::AbortTransaction(command, ticket) => {
                 let reply = self.abort_transaction(now, &command, others.markers, out);
                 out.reply(ticket, reply);
@@ -230,6 +234,7 @@ impl Transactions {
                     self.permits.apply(at, changed);
                 }
             }
+            TransactionRecord::WitnessChanged(changed) => self.witness.clone_from(&changed.witness),
         }
     }
 

@@ -20,4 +20,5 @@ mod retaining;
 mod rewriting;
 mod undeleting;
 mod verifying;
+mod witness;
 mod world;

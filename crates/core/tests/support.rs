@@ -94,9 +94,7 @@ impl Tickets {
                 TransactionCommand::AddOffsetsToTxn(_, ticket) => note!(ticket, Answer::AddOffsetsToTxn),
                 TransactionCommand::EndTxn(_, ticket) => note!(ticket, Answer::EndTxn),
                 TransactionCommand::AbortTransaction(_, ticket) => note!(ticket, Answer::AbortTransaction),
-                TransactionCommand::WithdrawPermits
-                | TransactionCommand::Announced { .. }
-                | TransactionCommand::Recalled(_) => {}
+                TransactionCommand::Witness(_) => {}
             },
             Input::Groups(command) => match command {
                 GroupCommand::JoinGroup(_, ticket) => note!(ticket, Answer::JoinGroup),

@@ -94,6 +94,7 @@ kinds! {
     35 0 TransactionForgotten = Transactions(TransactionRecord::TransactionForgotten);
     36 0 TimeMarked = TimeMarked;
     37 0 PermitChanged = Transactions(TransactionRecord::PermitChanged);
+    38 0 WitnessChanged = Transactions(TransactionRecord::WitnessChanged);
     40 0 ChangeNoted = ChangeNoted;
     41 0 TopicHidden = Catalog(CatalogRecord::TopicHidden);
     42 0 TopicUndeleted = Catalog(CatalogRecord::TopicUndeleted);

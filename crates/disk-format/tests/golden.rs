@@ -574,11 +574,17 @@ fn records() -> Vec<LogRecord> {
         transactions(),
         vec![LogRecord::TimeMarked(TimeMarked { at: Millis(9) })],
         vec![PermitChanged { transactional_id: "pipeline-1".to_owned(), permit: Permit::AllSteps }.into()],
+        vec![witness_changed()],
         deletions(),
         groups(),
         offsets(),
     ];
     [entries.concat(), registry(), rows(), registry_rows(), vec![hidden_topic_row()]].concat()
+}
+
+fn witness_changed() -> LogRecord {
+    let address = NodeAddress { host: "node2".to_owned(), port: 9093 };
+    WitnessChanged { witness: Some(Witness { node_id: 2, address, term: 7, records: 3 }) }.into()
 }
 
 fn entry_of(sample: &LogRecord) -> Vec<u8> {
@@ -736,7 +742,7 @@ fn every_kind_of_record_has_a_line_and_is_read_as_ever() {
 
 #[test]
 fn a_permit_with_a_tag_is_written_and_read_as_ever() {
-    let record = PermitChanged { transactional_id: "p".to_owned(), permit: Permit::Announced(7) }.into();
+    let record = PermitChanged { transactional_id: "p".to_owned(), permit: Permit::InDoubt(7) }.into();
     let bytes = unhex("25000100000070040700000000000000");
     assert_eq!(entry_of(&record), bytes);
     assert_eq!(decode(&bytes).unwrap().record, record);

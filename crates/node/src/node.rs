@@ -382,7 +382,7 @@ async fn join(
         internal: internal.clone(),
         settings,
         health: environment.health.clone(),
-        heard: environment.heard.clone(),
+        witness: environment.witness.clone(),
     };
     let membership = Membership::join(&log.host, &log.reader, options, register(socket)?).await;
     closers.shutdown().await;

@@ -10,7 +10,7 @@ use crate::error::StartError;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ottla_broker::host::{self, HostOptions, RunningHost, SkippedTime, Snapshots};
-use ottla_broker::{ClusterKey, FaultKind, HeardAnnouncements, NodeFault, NodeHealth};
+use ottla_broker::{ClusterKey, FaultKind, NodeFault, NodeHealth, WitnessMemory};
 use ottla_bucket::{ClockSkew, WalOutage};
 use ottla_core::config::Settings;
 use ottla_store::{DiskMedium, Location, Medium, MemoryMedium, OpenError, Options, RecoveryReport};
@@ -36,7 +36,7 @@ pub(crate) struct Environment {
     with_wal: std::sync::OnceLock<ottla_bucket::Client>,
     pub(crate) skipped_time: SkippedTime,
     pub(crate) health: NodeHealth,
-    pub(crate) heard: HeardAnnouncements,
+    pub(crate) witness: WitnessMemory,
     /// See [`Options::is_offline`].
     is_offline: bool,
 }

@@ -3,7 +3,6 @@
 #![cfg(test)]
 
 mod administration;
-mod announcements;
 mod backlog;
 mod catching_up;
 mod commits;

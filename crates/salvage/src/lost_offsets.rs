@@ -129,7 +129,8 @@ impl LostOffsets {
                 | TransactionRecord::TransactionUpdated(_)
                 | TransactionRecord::TransactionExtended(_)
                 | TransactionRecord::TransactionForgotten(_)
-                | TransactionRecord::PermitChanged(_),
+                | TransactionRecord::PermitChanged(_)
+                | TransactionRecord::WitnessChanged(_),
             )
             | LogRecord::Groups(_)
             | LogRecord::Acls(_)

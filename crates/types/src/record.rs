@@ -68,7 +68,7 @@ pub use streams_group::{
 pub use time::TimeMarked;
 pub use transaction::{
     Permit, PermitChanged, ProducerIdsReserved, TransactionEnded, TransactionExtended, TransactionForgotten,
-    TransactionRecord, TransactionState, TransactionStatus, TransactionUpdated,
+    TransactionRecord, TransactionState, TransactionStatus, TransactionUpdated, Witness, WitnessChanged,
 };
 pub use user::{ScramChanged, ScramCredential, ScramMechanism, UserRecord};
 
@@ -105,6 +105,18 @@ pub enum LogRecord {
     Registry(RegistryRecord),
     /// Snapshot row: the last unit that the snapshot contained when its next piece was taken.
     SnapshotReached(SnapshotReached),
+}
+
+impl LogRecord {
+    /// Whether a [`Witness`] gets this record. No later record depends on the others, and the next leader must not
+    /// append them: it marks the time itself, and it deletes the runs that its state does not name.
+    pub fn is_witnessed(&self) -> bool {
+        use PartitionRecord::{BatchesAdopted, PartsInstalled};
+        !matches!(
+            self,
+            LogRecord::TimeMarked(_) | LogRecord::Partitions(PartsInstalled(_) | BatchesAdopted(_))
+        )
+    }
 }
 
 impl From<SnapshotReached> for LogRecord {
@@ -171,6 +183,7 @@ records! {
         TransactionEnded(TransactionEnded),
         TransactionForgotten(TransactionForgotten),
         PermitChanged(PermitChanged),
+        WitnessChanged(WitnessChanged),
     }
     Groups(GroupRecord) {
         ClassicUpdated(ClassicGroupUpdated),

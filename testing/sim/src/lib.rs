@@ -90,7 +90,8 @@ pub const WAL_SEEDS: u64 = 8_000_000_000;
 /// The first seed in which an abort of librdkafka may leave several batches of a partition on their way. Some of these
 /// seeds fail: with version 1 of transactions, a late batch can be indistinguishable from one of the next transaction.
 pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
-/// The first seed with early acknowledgements. The seeds have in turn: a disk, a cluster, a disk, a cluster with a WAL.
+/// The first seed with early acknowledgements. Of eight seeds, the first has a disk and the others a cluster, two of
+/// them with a WAL. An odd seed spares the witness whenever it strikes the leader, and an even one does not.
 pub const EARLY_ACK_SEEDS: u64 = 10_000_000_000;
 
 /// The result of a seed.
@@ -309,6 +310,8 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("aborts with unanswered batches", get(&figures.purges)),
         ("false duplicates refused", get(&figures.false_duplicates)),
         ("commits refused after a crash", get(&figures.refused_commits)),
+        ("early acknowledgements", get(&figures.early_acks)),
+        ("records recovered from a witness", get(&figures.recovered_records)),
         ("fetches of readers", get(&figures.reads)),
         ("audits of the table", get(&figures.audits)),
         ("rows seen compacted", get(&figures.compacted)),

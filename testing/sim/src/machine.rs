@@ -283,15 +283,7 @@ impl Machine {
         if matches!(fate, Fate::Stopped | Fate::Over) {
             self.world.stop_server();
             self.dump(&driven);
-            if driven.shard().transactions().permit_holders().next().is_some() {
-                // The stop itself changes the state, by withdrawing the permits.
-                self.dumps.clear();
-            }
             driven.finish();
-            let faults = self.world.plan.faults;
-            if !self.is_alive() || faults.disk_errors || faults.disk_full {
-                count(&self.world.figures.crashes);
-            }
             self.world.close();
             // A clean stop writes an empty group.
             if let Some(dump) = self.dumps.last() {
@@ -301,7 +293,6 @@ impl Machine {
             }
             return fate;
         }
-        count(&self.world.figures.crashes);
         // A broker that was killed writes nothing: the log must not flush when it is dropped.
         if self.is_alive() && driven.ends().0 == driven.ends().1 {
             self.dump(&driven);

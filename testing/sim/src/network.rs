@@ -182,6 +182,21 @@ impl Network {
         hold(&self.0).nodes[node].server.as_ref().is_some_and(|server| !server.context().is_replica())
     }
 
+    /// The node that this leader has appointed as its witness.
+    pub(crate) fn witness_of(&self, leader: usize) -> Option<usize> {
+        let state = hold(&self.0);
+        let context = state.nodes[leader].server.as_ref()?.context();
+        let id = context.witness()?;
+        let witness = context.nodes().into_iter().find(|node| node.id == id)?;
+        (0..state.nodes.len())
+            .find(|node| witness.address().is_some_and(|address| address.host == host_name(*node)))
+    }
+
+    /// How many steps a node has acknowledged early in its current role.
+    pub(crate) fn early_acks(&self, node: usize) -> Option<u64> {
+        Some(hold(&self.0).nodes[node].server.as_ref()?.context().host().metrics().early_acks.get())
+    }
+
     pub(crate) fn serves_clients(&self, node: usize) -> bool {
         hold(&self.0).nodes[node].server.is_some()
     }

@@ -11,6 +11,7 @@ mod events;
 mod lost_writes;
 mod node;
 mod progress;
+mod witness_events;
 
 use crate::client::LATEST;
 use crate::plan::{NODES, Plan, ms};
@@ -51,6 +52,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
             random: random.fork(),
             ailments: Ailments::default(),
             health: NodeHealth::default(),
+            witness: None,
             run_listings: Arc::default(),
         };
         nodes.spawn(node.run());
@@ -63,7 +65,15 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
 
     let old_copy = database.as_ref().map(MemoryDatabase::copy);
     world.set_calm(false);
-    if plan.has_single_events {
+    if world.plan.has_early_acks() {
+        let mut nemeses = JoinSet::new();
+        nemeses.spawn(cluster.clone().witness_events(random.fork()));
+        if world.plan.may_lose_steps() && random.per_mille(300) {
+            bucket.set_faults(plan.bucket_faults);
+            nemeses.spawn(cluster.clone().random_events(random.fork()));
+        }
+        work(&world, &mut random).await;
+    } else if plan.has_single_events {
         let mut events_random = random.fork();
         tokio::join!(cluster.single_events(&mut probes, &mut events_random), work(&world, &mut random));
     } else {

@@ -313,15 +313,17 @@ impl Plan {
         self.snapshots.after = Millis(c.pick(&[5000, 60_000]));
     }
 
-    /// Busy transformers on a log that is slower than their network, so that a crash loses acknowledged steps.
+    /// Busy transformers on a log that is slower than their network, so that a crash finds acknowledged steps which are
+    /// not durable.
     fn early_acks(&mut self, c: &mut Random) {
-        if self.seed % 2 == 1 {
-            self.networked_cluster(c);
-        } else {
+        if self.seed.is_multiple_of(8) {
             self.disk = Latency { usual: c.pick(&[4, 50, 200]), slow: c.pick(&[0, 50]) };
             self.faults.machine = c.pick(&[Some(800), Some(2000), Some(5000)]);
-            self.faults.network = c.pick(&[0, 20, 60]);
-            self.exhausted_epochs = c.per_mille(250);
+        } else {
+            self.networked_cluster(c);
+            self.disk = Latency { usual: c.pick(&[20, 50, 200]), slow: 0 };
+            self.faults.network = c.pick(&[0, 0, 20]);
+            self.faults.clients = c.pick(&[0, 0, 10]);
         }
         self.librdkafka = None;
         self.latency.usual = c.pick(&[0, 1, 5]);
@@ -331,9 +333,14 @@ impl Plan {
             transformers: 3,
             members: c.pick(&[0, 0, 2]),
             readers: 2,
-            ops: c.within(15..30),
+            ops: c.within(40..70),
             ..NO_CLIENTS
         };
+    }
+
+    /// Whether the leader and its witness can fail together, so that a step which was acknowledged early can be lost.
+    pub(crate) fn may_lose_steps(&self) -> bool {
+        self.has_early_acks() && self.cluster.is_some() && self.seed.is_multiple_of(2)
     }
 
     pub(crate) fn has_early_acks(&self) -> bool {
@@ -347,7 +354,8 @@ impl Plan {
     }
 
     pub(crate) fn has_wal(&self) -> bool {
-        (WAL_SEEDS..LATE_BATCHES_SEEDS).contains(&self.seed) || (self.has_early_acks() && self.seed % 4 == 3)
+        (WAL_SEEDS..LATE_BATCHES_SEEDS).contains(&self.seed)
+            || (self.has_early_acks() && matches!(self.seed % 8, 3 | 6))
     }
 
     /// Consumer groups, streams groups, or groups that migrate between the classic and the consumer protocol.

@@ -54,6 +54,10 @@ pub(crate) async fn run(world: Arc<World>, number: u64, manner: Manner, mut rand
             habit.timeout = 60_000;
         }
     }
+    // A transaction that times out during a takeover would hide whether its steps have survived.
+    if world.plan.has_early_acks() {
+        habit.timeout = 60_000;
+    }
     let mut left = world.plan.crew.ops;
     let mut life = 0;
     while left > 0 {

@@ -26,7 +26,6 @@ use ottla_wire::messages::{
 };
 use ottla_wire::{ErrorCode, Records};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -293,7 +292,6 @@ impl Producer {
             return Ok(());
         }
         self.name_library().await;
-        let crashes = self.client.world.figures.crashes.load(Relaxed);
         let request = EndTxnRequest {
             transactional_id: self.id.as_str().into(),
             producer_id: self.producer,
@@ -307,13 +305,14 @@ impl Producer {
         let settled = settled.map_err(|NoAnswer { doubt }| Trouble::Over { doubt })?;
         let answer = settled.answer;
         match ErrorCode(answer.error_code) {
-            ErrorCode::NONE if commit => self.early.commit(&self.client.world, crashes),
+            ErrorCode::NONE if commit => self.early.confirm(&self.client.world),
             ErrorCode::NONE => {}
             ErrorCode::TRANSACTION_ABORTABLE if commit && self.second => return Err(self.lose_steps()),
             ErrorCode::UNKNOWN_PRODUCER_ID if commit && !self.second => return Err(self.lose_steps()),
-            ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH
-                if commit && self.may_be_in_doubt() =>
-            {
+            ErrorCode::INVALID_PRODUCER_ID_MAPPING if commit && self.is_java_3() => {
+                return Err(self.lose_steps());
+            }
+            ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH if self.may_be_in_doubt() => {
                 count(&self.client.world.figures.fenced);
                 return Err(Trouble::Over { doubt: settled.doubt });
             }

@@ -88,8 +88,9 @@ pub(crate) struct Figures {
     pub(crate) false_duplicates: AtomicU64,
     /// Commits that were refused because steps may have been lost.
     pub(crate) refused_commits: AtomicU64,
-    /// Lives of a single broker that may have ended without their last records.
-    pub(crate) crashes: AtomicU64,
+    pub(crate) early_acks: AtomicU64,
+    /// Records that new leaders have fetched from a witness.
+    pub(crate) recovered_records: AtomicU64,
     pub(crate) reads: AtomicU64,
     pub(crate) audits: AtomicU64,
     pub(crate) compacted: AtomicU64,

@@ -116,7 +116,14 @@ fn c_40_c_41_c_42_c_45_a_cluster_is_exact_through_failovers_of_its_wal_and_stops
 }
 
 #[test]
-fn t_302_pipelines_are_exact_although_crashes_lose_acknowledged_steps() {
-    let totals = totals(ottla_sim::EARLY_ACK_SEEDS, 4);
+fn t_302_pipelines_are_exact_although_the_loss_of_two_nodes_loses_acknowledged_steps() {
+    let totals = totals(ottla_sim::EARLY_ACK_SEEDS + 2, 1);
     assert!(totals["commits"] > 0 && totals["commits refused after a crash"] > 0, "{totals:?}");
+}
+
+#[test]
+fn t_308_no_commit_is_refused_while_the_witness_survives() {
+    let totals = totals(ottla_sim::EARLY_ACK_SEEDS + 1, 1);
+    assert!(totals["records recovered from a witness"] > 0, "{totals:?}");
+    assert_eq!(totals["commits refused after a crash"], 0);
 }

@@ -1,7 +1,6 @@
 //! AddOffsetsToTxn 0-4: adds the offsets of a group to a transaction (T-150 to T-153).
 
 use super::add_partitions_to_txn::code;
-use super::common::announcement::announce_if_first;
 use super::common::authorization::{GROUP_DENIED, TRANSACTIONAL_ID_DENIED, Verdict};
 use super::common::diagnosis;
 use super::common::subject::TransactionalId;
@@ -46,8 +45,7 @@ pub(crate) async fn answer(
     };
     let group_id = String::from(&request.group_id);
     let submitted = Instant::now();
-    announce_if_first(ctx, &claim).await;
-    let result = ctx.host.submit(AddOffsetsToTxn { claim, group_id }).await?;
+    let result = ctx.host.submit(AddOffsetsToTxn { claim, group_id, connection: session.id }).await?;
     diagnosis::step_answered(ctx, &request.transactional_id, submitted);
     let Err(refusal) = result else { return Ok(AddOffsetsToTxnResponse::default()) };
     let code = code(refusal.error, version);

@@ -1,7 +1,6 @@
 //! AddPartitionsToTxn 0-5: adds partitions to a transaction (T-80 to T-87). Versions 4 and 5 are for brokers: several
 //! transactions, and verification without adding.
 
-use super::common::announcement::announce_if_first;
 use super::common::authorization::{
     CLUSTER_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict,
 };
@@ -100,7 +99,7 @@ pub(crate) async fn answer(
             topics: request.v3_and_below_topics,
             ..Default::default()
         };
-        let results = one(ctx, &only, version).await?;
+        let results = one(ctx, session, &only, version).await?;
         if let Some(first) = results.iter().flat_map(|topic| &topic.results_by_partition).next() {
             let producer = ProducerKey { id: only.producer_id, epoch: only.producer_epoch };
             diagnosis::refusal(
@@ -120,7 +119,7 @@ pub(crate) async fn answer(
     for transaction in &request.transactions {
         results_by_transaction.push(AddPartitionsToTxnResult {
             transactional_id: transaction.transactional_id.clone(),
-            topic_results: one(ctx, transaction, version).await?,
+            topic_results: one(ctx, session, transaction, version).await?,
             ..Default::default()
         });
     }
@@ -130,6 +129,7 @@ pub(crate) async fn answer(
 /// Adds the partitions of one transaction. If one partition cannot be added, none is (T-82).
 async fn one(
     ctx: &Context,
+    session: &Session,
     transaction: &AddPartitionsToTxnTransaction,
     version: i16,
 ) -> Result<Vec<AddPartitionsToTxnTopicResult>, super::AnswerError> {
@@ -146,7 +146,7 @@ async fn one(
     };
     let refusals: Vec<ErrorCode> = asked.iter().zip(&found).map(refusal).collect();
     let codes = if refusals.iter().all(|code| *code == ErrorCode::OPERATION_NOT_ATTEMPTED) {
-        add(ctx, transaction, &asked, found.into_iter().flatten().collect(), version).await?
+        add(ctx, session, transaction, &asked, found.into_iter().flatten().collect(), version).await?
     } else {
         for ((topic, partition), code) in asked.iter().zip(&refusals) {
             let why = match *code {
@@ -163,6 +163,7 @@ async fn one(
 
 async fn add(
     ctx: &Context,
+    session: &Session,
     transaction: &AddPartitionsToTxnTransaction,
     asked: &[(Text, i32)],
     partitions: Vec<TopicPartition>,
@@ -176,8 +177,7 @@ async fn add(
         check,
     };
     let submitted = Instant::now();
-    announce_if_first(ctx, &claim).await;
-    let results = ctx.host.submit(AddPartitionsToTxn { claim, partitions }).await?;
+    let results = ctx.host.submit(AddPartitionsToTxn { claim, partitions, connection: session.id }).await?;
     diagnosis::step_answered(ctx, &transaction.transactional_id, submitted);
     let judge = |(result, (topic, partition)): (Result<(), Rejection<TransactionError>>, &(Text, i32))| {
         let Err(refusal) = result else { return ErrorCode::NONE };

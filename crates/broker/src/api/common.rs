@@ -2,12 +2,12 @@
 
 pub(super) mod acknowledgements;
 pub(super) mod acl_rows;
-pub(super) mod announcement;
 pub(super) mod authorization;
 pub(super) mod committed_rows;
 pub(super) mod config_rows;
 pub(super) mod declared_replicas;
 pub(super) mod diagnosis;
+pub(super) mod early_acks;
 pub(super) mod group_description;
 pub(super) mod group_heartbeat;
 pub(super) mod group_member;

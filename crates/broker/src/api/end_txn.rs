@@ -1,29 +1,24 @@
 //! EndTxn 0-5: commits or aborts a transaction (T-100 to T-109). Version 5 raises the epoch (transaction version 2).
 
 use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
-use super::common::diagnosis;
 use super::common::subject::TransactionalId;
+use super::common::{diagnosis, early_acks};
 use crate::context::Context;
-use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::{Session, Workaround};
-use ottla_core::transactions::{EndError, EndTxn, EndTxnReply};
+use ottla_core::transactions::{EndError, EndTxn};
 use ottla_doctor::{Ending, InputPosition, ProducerKey};
 use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{EndTxnRequest, EndTxnResponse};
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
 
 /// A fenced Streams thread leaves its group and joins as a new member. It skips the LeaveGroup request if its consumer
 /// has not found the coordinator since the crash, and then waits 45 s for its own old session to expire. This delay
 /// is well above the consumer's longest reconnect backoff, which is one second by default.
 const STREAMS_FENCING_DELAY: Duration = Duration::from_secs(2);
-/// How long an in-doubt commit waits for a replica that can resolve it (T-307). Replicas usually rejoin within a
-/// second.
-const DOUBT_TIMEOUT: Duration = Duration::from_secs(10);
-const DOUBT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Needs WRITE on the transactional id (S-331).
 pub(crate) fn authorize(
@@ -44,23 +39,17 @@ pub(crate) async fn answer(
     request: EndTxnRequest,
     version: i16,
 ) -> Result<EndTxnResponse, super::AnswerError> {
-    let end = || EndTxn {
+    let is_version_2 = version >= 5;
+    let end = EndTxn {
         transactional_id: String::from(&request.transactional_id),
         producer_id: ProducerId(request.producer_id),
         producer_epoch: ProducerEpoch(request.producer_epoch),
         commit: request.committed,
-        bump: version >= 5,
-        wants_early_acks: ctx.host.settings().early_acks.selects(&request.transactional_id)
-            && session.needs(if version >= 5 {
-                Workaround::EarlyAcksAtVersion2
-            } else {
-                Workaround::EarlyAcksAtVersion1
-            }),
+        bump: is_version_2,
+        early_acks: early_acks::terms(ctx, session, &request.transactional_id, is_version_2),
+        connection: session.id,
     };
-    let mut result = ctx.host.submit(end()).await?;
-    if is_in_doubt(&result) {
-        result = Box::pin(repeat_while_in_doubt(ctx, end())).await?;
-    }
+    let result = ctx.host.submit(end).await?;
     if result.is_ok() && !request.committed {
         // The observer has already seen the abort in the log, but the log does not record its cause.
         let settings = ctx.host.settings();
@@ -71,7 +60,7 @@ pub(crate) async fn answer(
         });
     }
     Ok(match result {
-        Ok((producer_id, epoch)) if version >= 5 => {
+        Ok((producer_id, epoch)) if is_version_2 => {
             EndTxnResponse { producer_id: producer_id.0, producer_epoch: epoch.0, ..Default::default() }
         }
         Ok(_) => EndTxnResponse::default(),
@@ -80,9 +69,9 @@ pub(crate) async fn answer(
             ctx.refused(TransactionalId(&request.transactional_id), code, &refusal);
             let producer = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
             if matches!(refusal.error, EndError::StepsLost | EndError::InDoubt) {
-                ctx.metrics().refused_commits.add(1);
-                let refused = diagnosis::request(ctx, session, &request.transactional_id, producer);
-                ctx.host.settings().observe(|observer| observer.lost_steps(&refused));
+                if request.committed {
+                    report_refused_commit(ctx, session, &request.transactional_id, producer);
+                }
                 if session.needs(Workaround::FenceRefusedCommit) {
                     sleep(STREAMS_FENCING_DELAY).await;
                 }
@@ -94,26 +83,18 @@ pub(crate) async fn answer(
     })
 }
 
-fn is_in_doubt(reply: &EndTxnReply) -> bool {
-    reply.as_ref().is_err_and(|refusal| refusal.error == EndError::InDoubt)
-}
-
-async fn repeat_while_in_doubt(ctx: &Context, commit: EndTxn) -> Result<EndTxnReply, HostError> {
-    let deadline = Instant::now() + DOUBT_TIMEOUT;
-    loop {
-        sleep(DOUBT_POLL_INTERVAL).await;
-        let reply = ctx.host.submit(commit.clone()).await?;
-        if !is_in_doubt(&reply) {
-            return Ok(reply);
-        }
-        if Instant::now() >= deadline {
-            tracing::warn!(
-                commit.transactional_id,
-                "several nodes crashed, and none knows whether this commit is a retry; the producer must restart"
-            );
-            return Ok(reply);
-        }
+fn report_refused_commit(ctx: &Context, session: &Session, transactional_id: &str, producer: ProducerKey) {
+    ctx.metrics().refused_commits.add(1);
+    if let Some(suppressed) = ctx.host.settings().early_acks.refusal_warnings.admit(Instant::now()) {
+        let suppressed = (suppressed > 0).then_some(suppressed);
+        tracing::warn!(
+            transactional_id,
+            suppressed,
+            "refused the commit of a transaction that may have lost steps"
+        );
     }
+    let refused = diagnosis::request(ctx, session, transactional_id, producer);
+    ctx.host.settings().observe(|observer| observer.lost_steps(&refused));
 }
 
 fn code(error: EndError, version: i16, session: &Session) -> ErrorCode {
@@ -123,14 +104,16 @@ fn code(error: EndError, version: i16, session: &Session) -> ErrorCode {
         EndError::Fenced if version <= 1 => ErrorCode::INVALID_PRODUCER_EPOCH,
         EndError::Fenced => ErrorCode::PRODUCER_FENCED,
         EndError::InvalidState => ErrorCode::INVALID_TXN_STATE,
-        // Only a fatal error leaves the outcome open. The next producer continues from the committed offsets.
+        // Only a fatal error claims neither a commit nor an abort.
         EndError::InDoubt => code(EndError::Fenced, version, session),
-        // Kafka Streams shuts down after an abortable error in a commit, but replaces a producer that is fenced.
         EndError::StepsLost if session.needs(Workaround::FenceRefusedCommit) => {
             code(EndError::Fenced, version, session)
         }
         EndError::StepsLost if version >= 5 => ErrorCode::TRANSACTION_ABORTABLE,
-        // The abort keeps the epoch here. This code makes the client ask for a new one, and reset its sequences.
+        // The abort keeps the epoch here. These codes make the client ask for a new one, and reset its sequences.
+        EndError::StepsLost if session.needs(Workaround::RefuseAsUnmappedProducer) => {
+            ErrorCode::INVALID_PRODUCER_ID_MAPPING
+        }
         EndError::StepsLost => ErrorCode::UNKNOWN_PRODUCER_ID,
     }
 }

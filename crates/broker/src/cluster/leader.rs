@@ -5,7 +5,8 @@ mod read_index;
 mod sessions;
 
 use super::monitor::Monitor;
-use super::{announcements, jobs, objects, reports, vetting};
+use super::witness::{WitnessPost, respond_to_recall};
+use super::{jobs, objects, reports, vetting};
 use crate::context::{Context, findings};
 use crate::observe::log_limit::LogLimit;
 use crate::peers::network::{PeerListener, PeerSocket, PeerStream};
@@ -45,6 +46,7 @@ struct Leader {
     /// The addresses of this node and of the replicas with a session. Commands that change a node are submitted under
     /// this lock, or while its address is in the set, so that their order matches the changes to the set.
     sessions: Mutex<BTreeSet<NodeAddress>>,
+    witness: WitnessPost,
     refusals: LogLimit,
     /// Holds a sender, because dropping the last one would wake the connections in random order and make simulations
     /// nondeterministic.
@@ -58,8 +60,15 @@ pub(super) async fn accept_nodes(
     stop: watch::Sender<bool>,
 ) {
     let sessions = Mutex::new(BTreeSet::from([super::node_address(context.advertised())]));
-    let leader =
-        Arc::new(Leader { context, monitor, settings, sessions, refusals: LogLimit::default(), stop });
+    let leader = Arc::new(Leader {
+        context,
+        monitor,
+        settings,
+        sessions,
+        witness: WitnessPost::default(),
+        refusals: LogLimit::default(),
+        stop,
+    });
     let mut connections = JoinSet::new();
     // At the limit, a new connection evicts the oldest unauthenticated one, so silent connections cannot lock nodes
     // out.
@@ -144,9 +153,8 @@ impl Leader {
         match service {
             PrivateService::Objects => ended(objects::serve(host, stream, request).await),
             PrivateService::Jobs => ended(jobs::serve(host, stream, request).await),
-            PrivateService::Announcements => {
-                ended(announcements::serve(&self.context, stream, request).await)
-            }
+            PrivateService::Witness => ended(self.witness.serve(&self.context, stream, request).await),
+            PrivateService::Recall => respond_to_recall(&self.monitor, stream, request).await,
             PrivateService::Registry => Registry::new(&self.context).serve_replica(stream, request).await,
             PrivateService::Findings => findings::serve_replica(host, stream, request).await,
             PrivateService::Health => reports::respond(&self.monitor, stream, request).await,

@@ -1,5 +1,6 @@
 //! Feeds the [health](super::health) of a node with what it observes, and carries out the verdicts.
 
+use super::WitnessMemory;
 use super::health::{Event, Health, Report, Verdict};
 use crate::host::Host;
 use crate::host::served_partitions::WantedPartitions;
@@ -27,6 +28,7 @@ pub(super) struct Monitor {
     pub(super) key: ClusterKey,
     /// Where this node accepts other nodes.
     pub(super) address: NodeAddress,
+    pub(super) witness: WitnessMemory,
     /// On the leader: the replicas that have a session.
     pub(super) sessions: AtomicUsize,
     pub(super) posts_notices: AtomicBool,
@@ -45,6 +47,7 @@ impl Monitor {
         key: ClusterKey,
         address: NodeAddress,
         published: NodeHealth,
+        witness: WitnessMemory,
     ) -> io::Result<Monitor> {
         let (noticeboard, epoch) =
             reader.noticeboard().zip(reader.first_epoch()).ok_or(io::ErrorKind::Unsupported)?;
@@ -59,6 +62,7 @@ impl Monitor {
             health: Mutex::new(Health::new(host.replica().is_none(), epoch, noticeboard.has_wal())),
             noticeboard,
             published,
+            witness,
         };
         if let Some(fault) = monitor.published.fault().filter(|_| host.replica().is_some()) {
             monitor.observe(Event::Rejoined(fault.kind));

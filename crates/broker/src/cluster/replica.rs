@@ -10,7 +10,7 @@
 use super::health::Event;
 use super::jobs::Worker;
 use super::monitor::Monitor;
-use super::{HeardAnnouncements, objects, settings, vetting};
+use super::{objects, settings, vetting, witness};
 use crate::api::LEVEL_FEATURE;
 use crate::host::Replica;
 use crate::observe::node_health::{FaultKind, NodeFault};
@@ -18,7 +18,7 @@ use crate::peers::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::news::NewsReader;
 use crate::peers::requests::{self, in_time};
-use ottla_core::nodes::{ANNOUNCEMENTS_LEVEL, DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode};
+use ottla_core::nodes::{DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode, WITNESS_LEVEL};
 use ottla_types::LogPosition;
 use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::messages::BrokerRegistrationRequest;
@@ -50,7 +50,6 @@ pub(super) struct Session<'a> {
     pub(super) monitor: &'a Monitor,
     pub(super) registration: RegisterNode,
     pub(super) settings: SharedSettings,
-    pub(super) heard: HeardAnnouncements,
     pub(super) admission: watch::Sender<Admission>,
 }
 
@@ -122,10 +121,7 @@ impl Session<'_> {
             result = ask_for_read_indexes(replica, monitor, indexes) => result,
             never = repeat(worker, DATA_OBJECTS_LEVEL, || objects::keep_numbers(route, leader)) => match never {},
             never = repeat(worker, DATA_OBJECTS_LEVEL, || worker.take_jobs(key, leader)) => match never {},
-            // A write to a WAL takes no longer than an announcement.
-            never = repeat(worker, ANNOUNCEMENTS_LEVEL, || self.heard.listen(key, leader)), if !monitor.has_wal() => {
-                match never {}
-            }
+            never = repeat(worker, WITNESS_LEVEL, || witness::volunteer(monitor, leader, id)) => match never {},
         }
     }
 

@@ -3,6 +3,7 @@
 
 use super::health::{Event, Report};
 use super::monitor::Monitor;
+use super::witness::respond_to_recall;
 use crate::observe::node_health::NodeState;
 use crate::peers::network::{PeerListener, PeerStream};
 use crate::peers::requests::{self, LiveNodes, PeerRequest, in_time};
@@ -139,7 +140,8 @@ pub(super) async fn announce_takeover(monitor: &Monitor, predecessor: &NodeAddre
     }
 }
 
-/// On a replica: responds to the nodes that are cut off from the leader, and look for each other.
+/// On a replica: responds to the nodes that are cut off from the leader and look for each other, and to a new leader
+/// that recalls its witness.
 pub(super) async fn accept_reports(monitor: Arc<Monitor>, mut listener: PeerListener) -> Infallible {
     let mut connections = JoinSet::new();
     loop {
@@ -156,10 +158,13 @@ pub(super) async fn accept_reports(monitor: Arc<Monitor>, mut listener: PeerList
         connections.spawn(in_time(async move {
             let mut stream = monitor.key.accept(socket).await?;
             let request = PeerRequest::read(&mut stream).await?;
-            if request.service()? != Service::Private(PrivateService::Health) {
-                return Ok(());
+            match request.service()? {
+                Service::Private(PrivateService::Health) => respond(&monitor, stream, request).await,
+                Service::Private(PrivateService::Recall) => {
+                    respond_to_recall(&monitor, stream, request).await
+                }
+                _ => Ok(()),
             }
-            respond(&monitor, stream, request).await
         }));
     }
 }

@@ -76,6 +76,11 @@ impl Context {
         if self.role.is_in_cluster() { self.host.settings().nodes().borrow().clone() } else { Vec::new() }
     }
 
+    /// The id of the replica that the log names as the witness of early acknowledgements.
+    pub fn witness(&self) -> Option<i32> {
+        self.host.settings().early_acks.witness()
+    }
+
     /// Whether this broker, or a live node of its cluster, has the id.
     pub(crate) fn has_node(&self, id: i32) -> bool {
         id == self.node_id

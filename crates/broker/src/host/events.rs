@@ -36,11 +36,11 @@ impl EventLog {
                 self.log_retention(shard, moved)
             }
             LogRecord::Transactions(TransactionRecord::PermitChanged(changed))
-                if changed.permit == Permit::Revoked =>
+                if matches!(changed.permit, Permit::Revoked | Permit::InDoubt(_)) =>
             {
                 let transactional_id = &changed.transactional_id;
                 limited(&self.revocations, |suppressed| {
-                    warn!(target: TARGET, transactional_id, suppressed, "a crash may have lost steps that were acknowledged early; the producer must repeat its transaction");
+                    warn!(target: TARGET, transactional_id, suppressed, "the leader and its witness were lost, and with them perhaps steps that were acknowledged early; the next commit of this producer will fail");
                 });
             }
             LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) if !ended.marker.commit => {

@@ -23,11 +23,12 @@ use super::space::Space;
 use super::submission::Pending;
 use super::tail::Throttle;
 use super::waiting::WaitingProduces;
+use super::witness_feed::WitnessFeed;
 use super::{Backend, Host, Leader, Message, ReadScope, ReadShard, RoleEnd, TraceNotes, reach};
 use crate::Metrics;
 use crate::observe::trace::Stage;
 use ottla_core::config::Settings;
-use ottla_core::transactions::TransactionCommand;
+use ottla_core::transactions::{TransactionCommand, WitnessCommand};
 use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
 use ottla_store::stalls::StallTimer;
 use ottla_store::{AppendError, Callbacks, Log, OpenError, OpenLog, Options, RecoveryReport};
@@ -129,6 +130,8 @@ pub(super) fn prepare(
         held: VecDeque::new(),
         lease_waiters: LeaseWaiters::default(),
         linger: Linger::default(),
+        witness: WitnessFeed::default(),
+        awaits_witness: false,
         events: EventLog::default(),
         refused: false,
         failed: false,
@@ -183,6 +186,9 @@ pub(super) struct Machine {
     pub(super) durable: LogPosition,
     pub(super) outbox: Outbox,
     pub(super) linger: Linger,
+    witness: WitnessFeed,
+    /// The log must get nothing until the witness of the previous leader has been recalled.
+    pub(super) awaits_witness: bool,
     events: EventLog,
     pub(super) history: HistoryTimer,
     pub(super) protections: ProtectionTimer,
@@ -209,6 +215,12 @@ impl Machine {
     /// immediately.
     fn begin(&mut self, now: Millis, cluster_id: String) {
         self.step(now, Input::Durable(self.durable));
+        let joins_cluster = !self.is_offline && self.rewriter.reader.noticeboard().is_some();
+        self.awaits_witness = joins_cluster && self.shard.transactions().witness_to_recall().is_some();
+        if self.awaits_witness {
+            return;
+        }
+        self.end_inherited_witness(now, None);
         if self.shard.cluster_id().is_none() {
             self.effects
                 .append(LogRecord::Catalog(CatalogRecord::ClusterCreated(ClusterCreated { cluster_id })));
@@ -234,7 +246,7 @@ impl Machine {
         self.log.limit_retries();
         self.rewriter.stop();
         if !self.failed {
-            self.step(self.last_turn, Input::Transactions(TransactionCommand::WithdrawPermits));
+            self.step(self.last_turn, Input::Transactions(TransactionCommand::Witness(WitnessCommand::Stop)));
         }
         if let Err(failure) = self.log.flush() {
             self.fail(failure.to_string());
@@ -260,13 +272,13 @@ impl Machine {
             Message::Submit(submission, traced) => {
                 let id = self.ticket();
                 let (input, caller) = submission.begin(id, &self.shard);
-                let concerns_nodes = matches!(input, Input::Nodes(_));
                 self.submit(now, input, id, Pending::Command(caller), traced);
-                if concerns_nodes {
-                    self.settings.early_acks.note_level(&self.shard);
-                }
             }
-            Message::Notify(command) => self.step(now, Input::Transactions(*command)),
+            Message::Witness(command) => {
+                self.step(now, Input::Transactions(TransactionCommand::Witness(*command)));
+            }
+            Message::WitnessPoll(poll) => self.witness.poll(poll),
+            Message::Recalled(records) => self.end_inherited_witness(now, records),
             Message::Produce(submission) => self.produce(now, submission),
             Message::Read(scope, look, traced) => self.read(now, scope, look, traced),
             Message::Peek(look) => look(&self.shard, now, &mut self.shard.watchers()),
@@ -389,7 +401,7 @@ impl Machine {
     }
 
     /// Appends and applies; false if the log refuses the record.
-    fn append(&mut self, record: &LogRecord) -> bool {
+    pub(super) fn append(&mut self, record: &LogRecord) -> bool {
         match self.history.mark_time(&mut self.log).and_then(|()| self.log.append(record)) {
             Ok(at) => {
                 self.events.log(&self.shard, record);
@@ -401,6 +413,7 @@ impl Machine {
                     self.log_start_end = at.end;
                 }
                 self.shard.apply(record_position(at), record);
+                self.witness.appended(record, at.end);
                 self.housekeeping.applied(record);
                 self.metrics.appended(record);
                 self.settings.applied(&self.shard, record);
@@ -424,9 +437,9 @@ impl Machine {
             unproven.note(results);
         }
         if reply.is_early() && self.log_keeps_up() {
-            self.metrics.early_acks.add(1);
-            self.linger.note_early_reply(self.last_turn, self.log.end());
-            return self.outbox.answers.push(DelayedSend::Reply(pending, reply, traced));
+            let stamp = self.log.end();
+            self.linger.note_early_reply(self.last_turn, stamp);
+            return self.witness.hold(stamp, DelayedSend::Reply(pending, reply, traced));
         }
         self.hold(DelayedSend::Reply(pending, reply, traced));
     }
@@ -448,7 +461,14 @@ impl Machine {
         }
     }
 
+    /// Sends the early replies whose records the witness holds, and sends it those that further replies wait for.
+    pub(super) fn serve_witness(&mut self) {
+        let early = self.witness.release(self.durable, &mut self.outbox.answers);
+        self.metrics.early_acks.add(early);
+    }
+
     fn release(&mut self) {
+        self.serve_witness();
         while self.held.front().is_some_and(|(stamp, _)| *stamp <= self.durable) {
             if let Some((_, held)) = self.held.pop_front() {
                 self.outbox.answers.push(held);
@@ -465,6 +485,7 @@ impl Machine {
             return self.release();
         }
         self.durable = position;
+        self.witness.became_durable(position);
         self.step(now, Input::Durable(position));
         self.shard.watchers().log_advanced();
         self.release();
@@ -476,6 +497,7 @@ impl Machine {
             return;
         }
         self.held.clear();
+        self.witness = WitnessFeed::default();
         self.lease_waiters.clear();
         self.waiting.clear();
         self.deferred.clear();

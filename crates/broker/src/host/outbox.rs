@@ -10,7 +10,7 @@ use ottla_store::Assembler;
 pub(super) enum DelayedSend {
     /// The reply to a command.
     Reply(Pending, Reply, TraceNotes),
-    /// The result of a read of the shard.
+    /// The result of a read of the shard, or records for the witness.
     Read(Deliver),
 }
 
@@ -24,7 +24,7 @@ impl DelayedSend {
 }
 
 pub(super) struct Outbox {
-    /// Only replies that are already durable, or marked as early.
+    /// Only replies that are already durable, or whose records the witness holds.
     pub(super) answers: Vec<DelayedSend>,
     /// The readers of partitions that have advanced.
     pub(super) readers: Vec<WaitList>,

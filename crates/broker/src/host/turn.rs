@@ -41,7 +41,7 @@ impl Machine {
         self.waits_for_log = false;
         for _ in 0..MESSAGES_PER_TURN {
             let message = self.inbox.next();
-            let resumed = self.deferred.pop_if(|bytes| self.log.is_ready(bytes));
+            let resumed = self.deferred.pop_if(|bytes| !self.awaits_witness && self.log.is_ready(bytes));
             if message.is_none() && resumed.is_none() {
                 break;
             }
@@ -55,6 +55,10 @@ impl Machine {
                 break;
             }
         }
+        if self.awaits_witness {
+            return !self.failed;
+        }
+        self.serve_witness();
         if !self.deferred.is_empty() {
             self.continue_with_deferred();
         }
@@ -94,11 +98,12 @@ impl Machine {
     /// should stop.
     fn handle_or_defer(&mut self, now: Millis, message: Message) -> bool {
         let bytes = match &message {
-            Message::Submit(..) | Message::Notify(_) => 0,
+            // A poll must not overtake the appointment of its witness.
+            Message::Submit(..) | Message::Witness(_) | Message::WitnessPoll(_) => 0,
             Message::Produce(submission) => tail_growth(&submission.produce).bytes,
             _ => return self.handle(now, message),
         };
-        if self.deferred.is_empty() && self.log.is_ready(bytes) {
+        if self.deferred.is_empty() && !self.awaits_witness && self.log.is_ready(bytes) {
             return self.handle(now, message);
         }
         self.deferred.push(now, message, bytes);
@@ -115,6 +120,9 @@ impl Machine {
 
     /// When the next timer is due.
     pub(super) fn next_timer(&self) -> Option<Millis> {
+        if self.awaits_witness {
+            return None;
+        }
         if self.waits_for_log {
             return Some(self.last_turn.after(LOG_POLL_INTERVAL));
         }

@@ -100,6 +100,10 @@ pub struct Metrics {
     pub early_acks: Counter,
     /// Commits that were refused because a crash may have lost such steps.
     pub refused_commits: Counter,
+    /// Bytes of the records that were sent to the witness.
+    pub witness_bytes: Counter,
+    /// Records that this leader has fetched from the witness of its predecessor.
+    pub recovered_records: Counter,
     /// The log bytes from the first batch that is not in a run to the end of the log.
     pub tail_bytes: Level,
     /// Batches and markers that are in no run.
@@ -252,6 +256,8 @@ impl Metrics {
             aborted: Counter::default(),
             early_acks: Counter::default(),
             refused_commits: Counter::default(),
+            witness_bytes: Counter::default(),
+            recovered_records: Counter::default(),
             tail_bytes: Level::default(),
             adopted_bytes: Level::default(),
             uploaded: Counter::default(),

@@ -3,7 +3,7 @@
 use super::network::{ClusterKey, PeerStream};
 use super::service::{PrivateService, Service};
 use bytes::{BufMut, Bytes, BytesMut};
-use ottla_core::nodes::EARLY_ACKS_LEVEL;
+use ottla_core::nodes::HEALTH_LEVEL;
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::frame::{self, Frame, RequestHeader};
 use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse};
@@ -22,8 +22,6 @@ const PREFIX: usize = 4;
 const MAX_FRAME_BYTES: u32 = 512 << 20;
 /// The maximum memory to allocate for a frame before its bytes arrive.
 const FIRST_BUFFER_BYTES: usize = 1 << 20;
-/// Every version that can read this level has the health and vetting services.
-const HEALTH_LEVEL: i16 = EARLY_ACKS_LEVEL;
 
 /// The internal address of the leader that the log names.
 pub(crate) fn leader_address(nodes: &[Node]) -> Option<NodeAddress> {
@@ -195,7 +193,7 @@ impl PeerRequest {
     }
 
     pub(crate) async fn respond_private(
-        self,
+        &self,
         stream: &mut PeerStream,
         message: &impl prost::Message,
     ) -> io::Result<()> {
@@ -204,7 +202,7 @@ impl PeerRequest {
         in_time(self.respond(stream, &response)).await
     }
 
-    pub(crate) async fn respond(self, stream: &mut PeerStream, response: &impl Response) -> io::Result<()> {
+    pub(crate) async fn respond(&self, stream: &mut PeerStream, response: &impl Response) -> io::Result<()> {
         let frame = frame::response(self.header.correlation_id, response, self.header.api_version);
         write_frame(stream, frame.map_err(io::Error::other)?).await
     }

@@ -30,8 +30,10 @@ pub(crate) enum PrivateService {
     Objects,
     /// Jobs of rewriting and compaction.
     Jobs,
-    /// The transactions that begin with an early acknowledgement.
-    Announcements,
+    /// A replica offers to be the witness, and then receives the records that are not durable yet.
+    Witness,
+    /// A new leader fetches those records from the witness of its predecessor.
+    Recall,
     /// One change of the schema registry.
     Registry,
     /// The findings of a replica, and those of the cluster in return.
@@ -43,10 +45,11 @@ pub(crate) enum PrivateService {
 }
 
 impl PrivateService {
-    const ALL: [PrivateService; 7] = [
+    const ALL: [PrivateService; 8] = [
         PrivateService::Objects,
         PrivateService::Jobs,
-        PrivateService::Announcements,
+        PrivateService::Witness,
+        PrivateService::Recall,
         PrivateService::Registry,
         PrivateService::Findings,
         PrivateService::Health,
@@ -58,7 +61,8 @@ impl PrivateService {
         match self {
             PrivateService::Objects => "objects",
             PrivateService::Jobs => "jobs",
-            PrivateService::Announcements => "announcements",
+            PrivateService::Witness => "witness",
+            PrivateService::Recall => "recall",
             PrivateService::Registry => "registry",
             PrivateService::Findings => "findings",
             PrivateService::Health => "health",

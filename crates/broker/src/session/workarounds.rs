@@ -47,6 +47,14 @@ pub(crate) enum Workaround {
     /// A refused commit is reported as PRODUCER_FENCED. Kafka Streams shuts down after an abortable error in a commit,
     /// but replaces a producer that is fenced.
     FenceRefusedCommit,
+    /// A refused commit is reported as INVALID_PRODUCER_ID_MAPPING. Java 3 recovers from UNKNOWN_PRODUCER_ID too, but
+    /// its Javadoc tells applications to exit after that exception.
+    RefuseAsUnmappedProducer,
+    /// The first step of a transaction waits for the log at transaction version 1, so that a commit is never in doubt.
+    /// That would fence the producer, after which Spring Kafka drops the rest of its poll without rewinding.
+    DurableFirstStep,
+    /// A commit without offsets does not bar the id from permits. Kafka Streams can repeat any transaction.
+    KeepPermitWithoutOffsets,
 }
 
 impl Workaround {
@@ -69,7 +77,9 @@ impl Workaround {
             Workaround::FailFetchAfterTakeover => client.is_none(),
             Workaround::EarlyAcksAtVersion1 => is_from(Librdkafka, (2, 0)) || is_from(Java, (3, 0)),
             Workaround::EarlyAcksAtVersion2 => is(Java) || is(FranzGo),
-            Workaround::FenceRefusedCommit => is_streams(),
+            Workaround::FenceRefusedCommit | Workaround::KeepPermitWithoutOffsets => is_streams(),
+            Workaround::RefuseAsUnmappedProducer => is(Java) && !is_from(Java, (4, 0)),
+            Workaround::DurableFirstStep => is(Java) && !is_streams(),
         }
     }
 }

@@ -96,7 +96,7 @@ impl History {
         let check = TransactionCheck::Add;
         let claim = TransactionClaim { transactional_id: name(id), producer_id, producer_epoch, check };
         let partitions = vec![partition(ledger, chance), partition(ledger, chance)];
-        AddPartitionsToTxn { claim, partitions }
+        AddPartitionsToTxn { claim, connection: Default::default(), partitions }
     }
 
     fn end(&mut self, id: u8, life: &mut Life, ledger: &mut Ledger, chance: &mut Chance) {
@@ -108,7 +108,8 @@ impl History {
             producer_epoch,
             commit,
             bump: self.second_version,
-            wants_early_acks: false,
+            early_acks: None,
+            connection: Default::default(),
         };
         if let Some(Ok(owner)) = life.submit(ledger, ask) {
             self.became(id, owner);

@@ -96,7 +96,14 @@ fn markers_alone_are_rewritten_and_leave_room_for_producers() {
             producer_epoch: owner.1,
             check: TransactionCheck::Add,
         };
-        assert_eq!(world.submit(AddPartitionsToTxn { claim, partitions: vec![at(1)] }), [Ok(())]);
+        assert_eq!(
+            world.submit(AddPartitionsToTxn {
+                claim,
+                connection: Default::default(),
+                partitions: vec![at(1)]
+            }),
+            [Ok(())]
+        );
         owner = world.end(owner, number % 2 == 0);
         let entries = world.driven.shard().partitions().tail_entries();
         assert!(entries <= 40, "{entries} markers");

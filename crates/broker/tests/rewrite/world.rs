@@ -211,7 +211,8 @@ impl World {
             producer_epoch: owner.1,
             commit,
             bump: true,
-            wants_early_acks: false,
+            early_acks: None,
+            connection: Default::default(),
         })
         .unwrap()
     }

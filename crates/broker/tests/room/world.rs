@@ -167,7 +167,8 @@ impl World {
             producer_epoch: owner.1,
             commit: true,
             bump: true,
-            wants_early_acks: false,
+            early_acks: None,
+            connection: Default::default(),
         };
         self.host.submit(end).await.unwrap().unwrap();
     }

@@ -13,7 +13,7 @@ use ottla_core::config::Settings;
 use ottla_core::nodes::MAX_LEVEL;
 use ottla_disk_format::run::RunRow;
 use ottla_store::{BucketImport, DiskMedium, OpenError, StoppedLog, WalAccess};
-use ottla_types::record::{LevelRaised, LogRecord, SnapshotUnit};
+use ottla_types::record::{LevelRaised, LogRecord, SnapshotUnit, TransactionRecord};
 use serde::Serialize;
 use serde_json::json;
 use std::ffi::OsString;
@@ -195,7 +195,10 @@ fn cluster_rows(shard: &Shard) -> impl Iterator<Item = LogRecord> + Clone {
     let pieces = std::iter::successors(Some(shard.snapshot_piece(None, PIECE_ROWS)), |(_, unit)| {
         (*unit != SnapshotUnit::All).then(|| shard.snapshot_piece(Some(unit), PIECE_ROWS))
     });
-    let rows = pieces.flat_map(|(rows, _)| rows).filter(|row| !matches!(row, LogRecord::Nodes(_)));
+    let is_of_cluster = |row: &LogRecord| {
+        matches!(row, LogRecord::Nodes(_) | LogRecord::Transactions(TransactionRecord::WitnessChanged(_)))
+    };
+    let rows = pieces.flat_map(|(rows, _)| rows).filter(move |row| !is_of_cluster(row));
     std::iter::once(LevelRaised { level: MAX_LEVEL }.into()).chain(rows)
 }
 

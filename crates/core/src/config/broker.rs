@@ -328,8 +328,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "ottla.cluster.level.max",
-        Kind::Int(1, 9),
-        "9",
+        Kind::Int(1, 10),
+        "10",
         "the highest cluster level that this node can join, and the level of any cluster that it creates",
     ),
     fixed(
@@ -466,8 +466,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "ottla.transactions.early.ack.pattern",
         Kind::Text,
         "",
-        "a regular expression for the transactional ids whose steps are acknowledged before they are durable, so \
-         that only the commit waits. A crash of the leader aborts their current transactions",
+        "a regular expression for the transactional ids whose steps are acknowledged once a second node holds \
+         them, so that only the commit waits for the bucket. It has no effect on a single broker",
     ),
     dynamic(
         "producer.id.expiration.ms",

@@ -6,16 +6,15 @@ use crate::effect::{Effects, Ticket};
 use crate::input::Input;
 use crate::offsets::OffsetCommand;
 use crate::partitions::{AppendResult, PartitionCommand};
-use crate::transactions::{TransactionCheck, TransactionClaim, TransactionCommand, Treatment};
-use ottla_types::{BatchSummary, Millis, ProducerEpoch, ProducerId};
-
-/// A transactional id, and the producer that claims it.
-type Claimant<'a> = (&'a str, (ProducerId, ProducerEpoch));
+use crate::transactions::{
+    ConnectionId, Step, TransactionCheck, TransactionClaim, TransactionCommand, Treatment,
+};
+use ottla_types::{BatchSummary, Millis};
 
 impl Shard {
     pub(super) fn route_with_permits(&mut self, now: Millis, input: Input, out: &mut Effects) {
-        let treat = |(id, producer)| self.transactions.treat_step(now, id, producer, out);
-        match claimant(&input).map_or(Treatment::Ordinary, treat) {
+        let treat = |step| self.transactions.treat_step(now, step, out);
+        match step_of(&input).map_or(Treatment::Ordinary, treat) {
             Treatment::Ordinary => self.route(now, input, out),
             Treatment::Early => self.route_early(now, input, out),
             Treatment::Discarded => self.discard(input, out),
@@ -43,7 +42,7 @@ impl Shard {
                 self.route(now, input, out);
                 make_early(ticket, out, |results| results.iter().flatten().all(Result::is_ok));
             }
-            _ => unreachable!("only the steps of a transaction have a claimant"),
+            _ => unreachable!("the input is a step of a transaction"),
         }
     }
 
@@ -64,7 +63,7 @@ impl Shard {
                     stage.topics.iter().map(|topic| vec![Ok(()); topic.offsets.len()]).collect(),
                 );
             }
-            _ => unreachable!("only the steps of a transaction have a claimant"),
+            _ => unreachable!("the input is a step of a transaction"),
         }
     }
 }
@@ -74,27 +73,37 @@ fn make_early<R: Send + 'static>(ticket: Ticket<R>, out: &mut Effects, is_succes
 }
 
 /// Returns `None` unless the entire input belongs to a single transaction.
-fn claimant(input: &Input) -> Option<Claimant<'_>> {
+fn step_of(input: &Input) -> Option<Step<'_>> {
     match input {
         Input::Partitions(PartitionCommand::Produce(produce, _)) => {
-            let id = produce.transactional_id.as_deref()?;
+            let transactional_id = produce.transactional_id.as_deref()?;
             let owner = |batch: &BatchSummary| {
                 batch.transactional.then_some((batch.producer_id, batch.producer_epoch))
             };
-            let first = owner(&produce.batches.first()?.summary)?;
-            produce.batches.iter().all(|batch| owner(&batch.summary) == Some(first)).then_some((id, first))
+            let producer = owner(&produce.batches.first()?.summary)?;
+            let has_one_owner = produce.batches.iter().all(|batch| owner(&batch.summary) == Some(producer));
+            has_one_owner.then_some(Step { transactional_id, producer, connection: None })
         }
-        Input::Transactions(TransactionCommand::AddPartitionsToTxn(add, _)) => claimant_of(&add.claim),
-        Input::Transactions(TransactionCommand::AddOffsetsToTxn(add, _)) => claimant_of(&add.claim),
-        Input::Offsets(OffsetCommand::StageOffsets(stage, _)) => {
-            Some((&stage.transactional_id, (stage.producer_id, stage.producer_epoch)))
+        Input::Transactions(TransactionCommand::AddPartitionsToTxn(add, _)) => {
+            step_of_claim(&add.claim, add.connection)
         }
+        Input::Transactions(TransactionCommand::AddOffsetsToTxn(add, _)) => {
+            step_of_claim(&add.claim, add.connection)
+        }
+        Input::Offsets(OffsetCommand::StageOffsets(stage, _)) => Some(Step {
+            transactional_id: &stage.transactional_id,
+            producer: (stage.producer_id, stage.producer_epoch),
+            connection: None,
+        }),
         _ => None,
     }
 }
 
 /// A verification only reads state, so it does not count as a step of the transaction.
-fn claimant_of(claim: &TransactionClaim) -> Option<Claimant<'_>> {
-    (claim.check == TransactionCheck::Add)
-        .then_some((&claim.transactional_id, (claim.producer_id, claim.producer_epoch)))
+fn step_of_claim(claim: &TransactionClaim, connection: ConnectionId) -> Option<Step<'_>> {
+    (claim.check == TransactionCheck::Add).then_some(Step {
+        transactional_id: &claim.transactional_id,
+        producer: (claim.producer_id, claim.producer_epoch),
+        connection: Some(connection),
+    })
 }

@@ -102,7 +102,7 @@ impl Shard {
             row => {
                 let reach = std::mem::replace(&mut self.reach, Reach::ALL);
                 let nowhere = LogPosition(0);
-                self.apply(RecordPosition { position: nowhere, payload: nowhere }, row);
+                self.apply_row(RecordPosition { position: nowhere, payload: nowhere }, row);
                 self.reach = reach;
             }
         }
@@ -159,6 +159,7 @@ impl Shard {
             SnapshotUnit::Broker => {
                 self.catalog.snapshot_broker(rows);
                 self.transactions.snapshot_ids(rows);
+                self.transactions.snapshot_witness(rows);
                 self.acls.snapshot(rows);
                 self.users.snapshot(rows);
                 self.import.snapshot(rows);
@@ -213,7 +214,8 @@ fn weight(row: &LogRecord) -> usize {
             | TransactionRecord::TransactionExtended(_)
             | TransactionRecord::TransactionEnded(_)
             | TransactionRecord::TransactionForgotten(_)
-            | TransactionRecord::PermitChanged(_) => 0,
+            | TransactionRecord::PermitChanged(_)
+            | TransactionRecord::WitnessChanged(_) => 0,
         },
         LogRecord::Groups(row) => match row {
             GroupRecord::ClassicUpdated(row) => row.members.len(),

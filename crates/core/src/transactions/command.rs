@@ -1,8 +1,10 @@
 //! The commands for transactional ids and producer ids, their replies, and why they are refused.
 
+use super::WitnessCommand;
 use crate::effect::Ticket;
 use crate::memory::NO_MEMORY;
 use crate::refusal::{Rejection, words};
+use ottla_types::record::Permit;
 use ottla_types::{Millis, ProducerEpoch, ProducerId, TopicPartition};
 use std::fmt::{self, Display};
 
@@ -20,28 +22,21 @@ pub enum TransactionCommand {
     /// See [`AbortTransaction`].
     AbortTransaction(AbortTransaction, Ticket<AbortTransactionReply>),
     /// Withdraws permits before the leader stops, so that its successor need not abort anything (T-304). There is no
-    /// reply.
-    WithdrawPermits,
-    /// Replicas have been told that a producer is beginning a transaction (T-306). There is no reply.
-    Announced {
-        /// The announcement that they received.
-        announcement: Announcement,
-        /// Whether it reached every replica that received the previous transaction's announcement.
-        is_complete: bool,
-    },
-    /// A node reports the last announcement that it received for an id (T-307). There is no reply.
-    Recalled(Announcement),
+    /// See [`WitnessCommand`]. It has no reply.
+    Witness(WitnessCommand),
 }
 
-/// Says that a producer of transaction version 1 begins a transaction.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Announcement {
-    /// The producer's transactional id.
-    pub transactional_id: String,
-    /// The tag of its last committed transaction, if that was announced.
-    pub previous: Option<u64>,
-    /// A random number that identifies the new transaction.
-    pub tag: u64,
+/// Identifies a client's connection. Its requests arrive in order, so a late one always comes from another connection.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ConnectionId(pub u64);
+
+/// What a commit with offsets earns for an id that the configuration selects, given its client (T-300).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EarlyAckTerms {
+    /// The permit.
+    pub permit: Permit,
+    /// Whether the client can also repeat a transaction that has no offsets.
+    pub repeats_any_transaction: bool,
 }
 
 /// Asks for a producer id, or for the next epoch of a transactional id.
@@ -65,6 +60,8 @@ pub struct AddPartitionsToTxn {
     pub claim: TransactionClaim,
     /// The partitions; the caller has checked that they exist (T-82).
     pub partitions: Vec<TopicPartition>,
+    /// The connection of the request.
+    pub connection: ConnectionId,
 }
 
 /// Adds a group's partition of the offsets topic to a transaction (T-151).
@@ -74,6 +71,8 @@ pub struct AddOffsetsToTxn {
     pub claim: TransactionClaim,
     /// The group; it need not exist (T-150).
     pub group_id: String,
+    /// The connection of the request.
+    pub connection: ConnectionId,
 }
 
 /// A result for each partition of [`AddPartitionsToTxn`], in order.
@@ -94,8 +93,10 @@ pub struct EndTxn {
     pub commit: bool,
     /// True for transaction version 2, where ending a transaction bumps the epoch (T-104).
     pub bump: bool,
-    /// The configuration selects the id for early acknowledgements, and its client can recover from their loss (T-300).
-    pub wants_early_acks: bool,
+    /// None unless the id should get early acknowledgements.
+    pub early_acks: Option<EarlyAckTerms>,
+    /// The connection of the request.
+    pub connection: ConnectionId,
 }
 
 /// Producer id and epoch of the client's next transaction (T-104, T-105).
@@ -221,6 +222,6 @@ words! { EndError:
     EndError::UnknownProducer => "the transactional id does not belong to this producer",
     EndError::Fenced => "fenced",
     EndError::InvalidState => "invalid in this state",
-    EndError::InDoubt => "several nodes crashed, and none knows whether this commit is a retry: restart the producer",
-    EndError::StepsLost => "the leader crashed while it was acknowledging this producer's steps early: abort and retry",
+    EndError::InDoubt => "several nodes crashed, and this request may or may not be about a transaction that has committed: restart the producer",
+    EndError::StepsLost => "several nodes crashed, and steps that were acknowledged early may be lost: abort, rewind and retry",
 }

@@ -26,13 +26,13 @@ impl Transactions {
         if self.permits.may_have_lost_steps(known)
             && known.is_current(command.producer_id, command.producer_epoch)
         {
-            if command.commit && self.permits.is_in_doubt(known) {
+            if self.permits.is_ambiguous(known, command) {
                 return Err(Rejection::by("T-307", EndError::InDoubt, Facts::None));
             }
+            self.permits.revoke_if_in_doubt(known, out);
             if command.commit {
                 return Err(Rejection::by("T-302", EndError::StepsLost, Facts::None));
             }
-            self.permits.revoke_if_in_doubt(known, out);
             // The log may contain no trace of the transaction that the producer is aborting.
             if !command.bump && !known.is_ongoing() {
                 return Ok((known.state.producer_id, known.state.epoch));
@@ -43,7 +43,8 @@ impl Transactions {
             return Ok((known.state.producer_id, known.state.epoch));
         };
         if command.commit {
-            self.permits.before_commit(now, command, !known.offset_partitions.is_empty(), out);
+            let has_offsets = !known.offset_partitions.is_empty();
+            self.renew_permit(now, command, has_offsets, out);
         }
         let owner = decision.next_owner();
         out.append(decision.into_record(markers));

@@ -69,6 +69,9 @@ impl Transactions {
         }
         // The id's new owner may be an application that cannot redo a transaction.
         self.permits.disqualify(transactional_id, out);
+        if given.is_none() {
+            self.permits.lift_bar(transactional_id);
+        }
         let owner = (state.producer_id, state.epoch);
         out.append(TransactionUpdated { state, partitions: Vec::new(), offset_partitions: Vec::new() });
         Ok(owner)

@@ -59,15 +59,16 @@ impl Transactions {
             TransactionRecord::PermitChanged(changed) => {
                 let known = self.table.get(&changed.transactional_id);
                 debug_check!(known.is_some(), "an unknown id gets a permit");
+                let is_covered = self.has_own_witness() || !changed.permit.is_granted();
+                debug_check!(is_covered, "a permit is granted without a witness (T-306)");
                 let is_lost = known.is_some_and(|known| self.permits.may_have_lost_steps(known));
-                let is_cleared = changed.permit == Permit::None
-                    && known.is_some_and(|known| self.permits.is_in_doubt(known));
                 debug_check_eq!(
-                    changed.permit == Permit::Revoked,
-                    is_lost && !is_cleared,
+                    matches!(changed.permit, Permit::Revoked | Permit::InDoubt(_)),
+                    is_lost,
                     "only a new epoch ends a loss (T-302)"
                 );
             }
+            TransactionRecord::WitnessChanged(_) => {}
             TransactionRecord::TransactionForgotten(forgotten) => {
                 debug_check!(!is_open(&forgotten.transactional_id), "an open transaction expires (T-143)");
             }

@@ -1,25 +1,23 @@
-//! Permits for early acknowledgements (T-300 to T-307).
+//! Permits for early acknowledgements (T-300 to T-307). They matter only if the [witness](super::witness) is lost
+//! together with the leader, and then name the ids that may have lost a step.
 //!
 //! ```text
 //!            a commit with offsets, or a later step
-//!     None ─────────────────────────────────────────▶ granted: AllSteps | AfterFirstStep | Announced
+//!     None ─────────────────────────────────────────▶ granted: AllSteps | AllStepsAtVersion1 | AfterFirstStep
 //!     ▲  ▲                                              │  │
-//!     │  └── quiet; a commit without offsets; ──────────┘  │ another leader finds it, and a step may be lost
-//!     │      InitProducerId; a clean stop                  ▼
-//!     └───────────────── a new epoch ─────────────────── Revoked
+//!     │  └── quiet; a commit without offsets; ──────────┘  │ the leader and its witness are lost
+//!     │      InitProducerId; the witness's term ends       ▼
+//!     └───────────────── a new epoch ─────────────────── Revoked ◀── the producer continues ── InDoubt
 //! ```
 //!
 //! Withdrawing a permit is always safe: when that record is durable, so is every step before it.
 //!
 //! At transaction version 1, the commits of consecutive transactions are identical requests. If a whole transaction
-//! could be lost, its commit would look like a retry of the previous one. So there the first step waits, either
-//! for the log or for [`announcements`].
+//! is lost, its commit looks like a retry of the previous one. So there either the first step waits for the log, or the
+//! id can end up in doubt.
 
-mod announcements;
-
-use super::{EndTxn, MarkerContext, Transaction, Transactions};
+use super::{ConnectionId, EndTxn, MarkerContext, Transaction, Transactions};
 use crate::effect::Effects;
-use announcements::Announced;
 use ottla_types::record::{Permit, PermitChanged, TransactionState, TransactionStatus};
 use ottla_types::{LogPosition, Millis, ProducerEpoch, ProducerId, debug_check};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,11 +38,22 @@ pub(crate) enum Treatment {
     Discarded,
 }
 
+/// A step inside a transaction.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Step<'a> {
+    pub(crate) transactional_id: &'a str,
+    pub(crate) producer: (ProducerId, ProducerEpoch),
+    /// Only for AddPartitionsToTxn and AddOffsetsToTxn, which a client sends over the same connection as EndTxn.
+    pub(crate) connection: Option<ConnectionId>,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Permits {
     holders: BTreeMap<String, Holder>,
-    /// The permit that each id has earned with its last commit under this leader. Volatile.
-    earned: BTreeMap<String, Permit>,
+    /// What each id has earned with its last commit under this leader. Volatile.
+    earned: BTreeMap<String, Entitlement>,
+    /// The ids whose current producer has committed a transaction that it may be unable to repeat. Volatile.
+    barred: BTreeSet<String>,
     /// Permit holders inherited from an earlier leader that no tick has processed yet. Volatile.
     inherited: BTreeSet<String>,
     /// The position up to which the log is durable. Volatile.
@@ -53,24 +62,31 @@ pub(super) struct Permits {
     next_sweep: Option<Millis>,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Entitlement {
+    permit: Permit,
+    /// The connection of the commit.
+    connection: ConnectionId,
+}
+
 /// Only `permit` is durable.
 #[derive(Debug)]
 struct Holder {
     permit: Permit,
-    /// This leader has granted it.
+    /// This leader has granted it, or has recovered all steps that it covered.
     is_own: bool,
     /// The record that must be durable before replies can be sent early: the permit itself, or a later transaction's
     /// first step if the permit does not cover it.
     needed: LogPosition,
     /// Whether the permit was used since the last sweep.
     is_used: bool,
-    /// What was announced to replicas about the transaction that is open or about to begin.
-    announced: Option<Announced>,
+    /// The connection of the last step that was discarded while the id was in doubt.
+    continued_on: Option<ConnectionId>,
 }
 
 impl Holder {
     fn covers_first_step(&self) -> bool {
-        self.permit == Permit::AllSteps || self.announced.is_some_and(|announced| announced.is_complete)
+        self.permit != Permit::AfterFirstStep
     }
 }
 
@@ -84,6 +100,7 @@ impl Permits {
         at: LogPosition,
         PermitChanged { transactional_id, permit }: &PermitChanged,
     ) {
+        let continued_on = self.holders.get(transactional_id).and_then(|holder| holder.continued_on);
         self.remove(transactional_id);
         if *permit == Permit::None {
             return;
@@ -92,7 +109,7 @@ impl Permits {
         if !is_own {
             self.inherited.insert(transactional_id.clone());
         }
-        let holder = Holder { permit: *permit, is_own, needed: at, is_used: true, announced: None };
+        let holder = Holder { permit: *permit, is_own, needed: at, is_used: true, continued_on };
         self.holders.insert(transactional_id.clone(), holder);
     }
 
@@ -100,9 +117,6 @@ impl Permits {
     pub(super) fn apply_state(&mut self, at: LogPosition, old: &TransactionState, new: &TransactionState) {
         let Some(holder) = self.holders.get_mut(&new.transactional_id) else { return };
         let has_new_epoch = (old.producer_id, old.epoch) != (new.producer_id, new.epoch);
-        if new.status != TransactionStatus::Ongoing {
-            holder.announced = None;
-        }
         if !holder.covers_first_step() {
             holder.needed = at;
         }
@@ -114,6 +128,7 @@ impl Permits {
     pub(super) fn forget(&mut self, transactional_id: &str) {
         self.remove(transactional_id);
         self.earned.remove(transactional_id);
+        self.barred.remove(transactional_id);
     }
 
     fn remove(&mut self, transactional_id: &str) {
@@ -135,44 +150,96 @@ impl Permits {
         let holder = self.holders.get(&transaction.state.transactional_id);
         holder.filter(|holder| !holder.is_own).is_some_and(|holder| match holder.permit {
             Permit::AllSteps | Permit::Revoked => true,
-            Permit::Announced(_) => true,
+            Permit::AllStepsAtVersion1 | Permit::InDoubt(_) => true,
             Permit::AfterFirstStep => transaction.is_ongoing(),
             Permit::None => false,
         })
     }
 
-    /// Revokes or withdraws the permit of an earlier leader. This must precede any other change of the transaction,
-    /// which would hide whether it was open at the crash.
-    pub(super) fn end_inherited(&self, transaction: &Transaction, out: &mut Effects) {
+    /// Whether a request to end a transaction may be about the last commit in the log, or about a later transaction
+    /// that was lost entirely.
+    fn is_in_doubt(&self, transaction: &Transaction) -> bool {
+        let is_ambiguous = |holder: &Holder| {
+            !holder.is_own && matches!(holder.permit, Permit::AllStepsAtVersion1 | Permit::InDoubt(_))
+        };
+        transaction.state.status == TransactionStatus::CompleteCommit
+            && self.holders.get(&transaction.state.transactional_id).is_some_and(is_ambiguous)
+    }
+
+    /// Whether nothing shows which transaction this request is about (T-307). An earlier step on the same connection
+    /// proves that it is about a new one. A step on another connection may be a late one of the committed transaction.
+    pub(super) fn is_ambiguous(&self, transaction: &Transaction, end: &EndTxn) -> bool {
+        let continued_on = self.holders.get(&end.transactional_id).and_then(|holder| holder.continued_on);
+        self.is_in_doubt(transaction) && continued_on != Some(end.connection)
+    }
+
+    /// Call this for a request which shows that the producer is no longer waiting for its last commit.
+    pub(super) fn revoke_if_in_doubt(&self, transaction: &Transaction, out: &mut Effects) {
         if self.is_in_doubt(transaction) {
-            return;
-        }
-        let id = &transaction.state.transactional_id;
-        if self.holders.get(id).is_some_and(|holder| !holder.is_own && holder.permit.is_granted()) {
-            out.append(change(
-                id,
-                if self.may_have_lost_steps(transaction) { Permit::Revoked } else { Permit::None },
-            ));
+            out.append(change(&transaction.state.transactional_id, Permit::Revoked));
         }
     }
 
-    /// Call this before the record of a commit, so that no prefix of the log has the commit under the wrong permit.
+    /// Ends the permit of an earlier leader whose witness is lost. This must precede any other change of the
+    /// transaction, which would hide whether it was open at the crash.
+    pub(super) fn end_inherited(&self, transaction: &Transaction, out: &mut Effects) {
+        let id = &transaction.state.transactional_id;
+        let Some(holder) = self.holders.get(id).filter(|holder| !holder.is_own) else { return };
+        let next = match holder.permit {
+            Permit::InDoubt(_) if self.is_in_doubt(transaction) => return,
+            _ if self.is_in_doubt(transaction) => Permit::InDoubt(0),
+            _ if self.may_have_lost_steps(transaction) => Permit::Revoked,
+            _ => Permit::None,
+        };
+        if next != holder.permit {
+            out.append(change(id, next));
+        }
+    }
+
+    /// Takes over the granted permits of an earlier leader, whose steps are all in the log.
+    pub(super) fn adopt_granted(&mut self) {
+        for holder in self.holders.values_mut() {
+            holder.is_own = holder.permit.is_granted();
+        }
+    }
+
+    /// Withdraws this leader's permits. An id that has earned one gets it again from the next witness.
+    pub(super) fn withdraw_own(&self, out: &mut Effects) {
+        for (id, _) in self.holders.iter().filter(|(_, holder)| holder.is_own) {
+            out.append(change(id, Permit::None));
+        }
+    }
+
+    /// Notes what a commit earns, and returns the permit.
     ///
     /// A transaction with offsets can be repeated from its input. One without, such as Flink's, may count as prepared
-    /// once its records are acknowledged (T-300).
-    pub(super) fn before_commit(&mut self, now: Millis, end: &EndTxn, has_offsets: bool, out: &mut Effects) {
+    /// once its records are acknowledged. A producer that has committed one will probably begin another (T-300).
+    fn earn(&mut self, end: &EndTxn, has_offsets: bool) -> Option<Permit> {
         let id = &end.transactional_id;
-        if !(end.wants_early_acks && has_offsets) {
-            return self.disqualify(id, out);
+        let terms = end.early_acks?;
+        if !has_offsets && !terms.repeats_any_transaction {
+            self.barred.insert(id.clone());
         }
-        let permit = if end.bump { Permit::AllSteps } else { Permit::AfterFirstStep };
-        self.earned.insert(id.clone(), permit);
-        let holder = self.holders.get(id);
-        let announced = holder.and_then(|holder| holder.announced).filter(|_| !end.bump);
-        let permit = announced.map_or(permit, |announced| Permit::Announced(announced.tag));
-        if holder.is_none_or(|holder| holder.permit != permit) {
-            self.grant(now, id, permit, out);
+        if !has_offsets || self.barred.contains(id) {
+            return None;
         }
+        self.earned.insert(id.clone(), Entitlement { permit: terms.permit, connection: end.connection });
+        Some(terms.permit)
+    }
+
+    /// Another producer has the id, and is judged by its own commits.
+    pub(super) fn lift_bar(&mut self, transactional_id: &str) {
+        self.barred.remove(transactional_id);
+    }
+
+    /// Whether this step may be a late one that opens a transaction which its producer knows nothing about. Under a
+    /// permit, that would turn the retry of the last commit into a refusal after a crash (T-309).
+    fn may_be_late(&self, transaction: &Transaction, step: Step<'_>) -> bool {
+        let (Some(earned), Some(connection)) = (self.earned.get(step.transactional_id), step.connection)
+        else {
+            return false;
+        };
+        earned.permit != Permit::AllSteps && !transaction.is_ongoing() && connection != earned.connection
     }
 
     fn grant(&mut self, now: Millis, transactional_id: &str, permit: Permit, out: &mut Effects) {
@@ -204,7 +271,7 @@ impl Permits {
     }
 
     pub(super) fn check_state(&self, table: &BTreeMap<String, Transaction>) {
-        for id in self.holders.keys().chain(self.earned.keys()).chain(&self.inherited) {
+        for id in self.holders.keys().chain(self.earned.keys()).chain(&self.barred).chain(&self.inherited) {
             debug_check!(table.contains_key(id), "the permit of {id} outlives the id");
         }
     }
@@ -234,26 +301,43 @@ impl Transactions {
         self.permits.durable = position.0;
     }
 
-    /// Call this before a step of this producer. It renews a permit that was withdrawn while the producer was quiet.
-    pub(crate) fn treat_step(
-        &mut self,
-        now: Millis,
-        transactional_id: &str,
-        producer: (ProducerId, ProducerEpoch),
-        out: &mut Effects,
-    ) -> Treatment {
-        let is_owner = |known: &&Transaction| known.is_current(producer.0, producer.1);
+    /// Call this before the record of a commit, so that no prefix of the log has the commit under the wrong permit.
+    pub(super) fn renew_permit(&mut self, now: Millis, end: &EndTxn, has_offsets: bool, out: &mut Effects) {
+        let id = &end.transactional_id;
+        match self.permits.earn(end, has_offsets) {
+            None => self.permits.disqualify(id, out),
+            Some(permit) if self.has_own_witness() && self.permit(id) != permit => {
+                self.permits.grant(now, id, permit, out);
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// Call this before a step. It renews a permit that was withdrawn while the producer was quiet.
+    pub(crate) fn treat_step(&mut self, now: Millis, step: Step<'_>, out: &mut Effects) -> Treatment {
+        let Step { transactional_id, producer: (producer_id, epoch), connection } = step;
+        let is_owner = |known: &&Transaction| known.is_current(producer_id, epoch);
         let Some(known) = self.table.get(transactional_id).filter(is_owner) else {
             return Treatment::Ordinary;
         };
+        let has_witness = self.has_own_witness();
         let permits = &mut self.permits;
+        if permits.is_in_doubt(known) {
+            if let Some(holder) = permits.holders.get_mut(transactional_id) {
+                holder.continued_on = connection.or(holder.continued_on);
+            }
+            return Treatment::Discarded;
+        }
         permits.end_inherited(known, out);
-        permits.revoke_if_in_doubt(known, out);
         if permits.may_have_lost_steps(known) {
             return Treatment::Discarded;
         }
+        if permits.may_be_late(known, step) {
+            permits.disqualify(transactional_id, out);
+            return Treatment::Ordinary;
+        }
         let Some(holder) = permits.holders.get_mut(transactional_id) else {
-            if let Some(&permit) = permits.earned.get(transactional_id) {
+            if has_witness && let Some(&Entitlement { permit, .. }) = permits.earned.get(transactional_id) {
                 permits.grant(now, transactional_id, permit, out);
             }
             return Treatment::Ordinary;
@@ -264,11 +348,11 @@ impl Transactions {
         if holder.is_own && covers_step && is_durable { Treatment::Early } else { Treatment::Ordinary }
     }
 
-    /// Withdraws this leader's permits before a clean shutdown (T-304).
-    pub(super) fn withdraw_permits(&mut self, out: &mut Effects) {
-        self.permits.earned.clear();
-        let own = self.permits.holders.iter().filter(|(_, holder)| holder.is_own);
-        own.for_each(|(id, _)| out.append(change(id, Permit::None)));
+    /// Ends every granted permit of an earlier leader. The timer aborts their transactions.
+    pub(super) fn end_inherited_permits(&self, out: &mut Effects) {
+        for known in self.permit_holders().filter_map(|id| self.table.get(id)) {
+            self.permits.end_inherited(known, out);
+        }
     }
 
     /// Processes one permit holder inherited from an earlier leader, and returns whether there was one. Its transaction

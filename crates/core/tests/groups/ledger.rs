@@ -114,7 +114,8 @@ impl World {
             producer_epoch,
             commit,
             bump: true,
-            wants_early_acks: false,
+            early_acks: None,
+            connection: Default::default(),
         })
         .unwrap()
     }

@@ -17,7 +17,7 @@ fn add_offsets(world: &mut World, id: &str, owner: Owner, group: &str) -> Result
         check: TransactionCheck::Add,
     };
     let group_id = group.to_owned();
-    kind(world.ask(AddOffsetsToTxn { claim, group_id }))
+    kind(world.ask(AddOffsetsToTxn { claim, connection: Default::default(), group_id }))
 }
 
 /// Group `name` without members.
@@ -264,7 +264,8 @@ fn t_192_an_end_leaves_the_staged_offsets_of_others() {
                 producer_epoch: two.1,
                 commit: false,
                 bump: true,
-                wants_early_acks: false
+                early_acks: None,
+                connection: Default::default()
             })
             .is_ok()
     );

@@ -133,7 +133,8 @@ impl Node {
             producer_epoch,
             commit: true,
             bump: true,
-            wants_early_acks: false,
+            early_acks: None,
+            connection: Default::default(),
         })
     }
 

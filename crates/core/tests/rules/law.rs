@@ -138,7 +138,7 @@ impl Play {
             Event::AddOffsets { id, age, group } => {
                 let claim = claim(&name(id), self.owner(id, age), TransactionCheck::Add);
                 let group_id = format!("group-{group}");
-                self.world.step(input(AddOffsetsToTxn { claim, group_id }));
+                self.world.step(input(AddOffsetsToTxn { claim, connection: Default::default(), group_id }));
             }
             Event::End { id, age, commit, bump } => {
                 let owner = self.owner(id, age);

@@ -357,7 +357,11 @@ fn t_143_t_144_idle_ids_are_forgotten() {
 fn t_151_a_group_stands_for_its_offsets_partition() {
     let mut world = World::new();
     let me = world.init("t", None).unwrap();
-    let ask = AddOffsetsToTxn { claim: claim("t", me, TransactionCheck::Add), group_id: "hello".to_owned() };
+    let ask = AddOffsetsToTxn {
+        claim: claim("t", me, TransactionCheck::Add),
+        connection: Default::default(),
+        group_id: "hello".to_owned(),
+    };
     assert_eq!(world.ask(input(ask)), Answer::AddOffsetsToTxn(Ok(())));
     let known = world.shard.transactions().get("t").unwrap();
     let offsets: Vec<_> = known.offset_partitions().iter().copied().collect();

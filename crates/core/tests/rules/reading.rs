@@ -94,7 +94,8 @@ fn t_200_an_end_counts_only_once_it_is_durable() {
         producer_epoch: me.1,
         commit: true,
         bump: true,
-        wants_early_acks: false,
+        early_acks: None,
+        connection: Default::default(),
     };
     world.step(input(ask));
     assert_eq!(ends(&world), (0, 1, 2));
@@ -354,7 +355,8 @@ fn t_200_what_holds_the_last_stable_offset_is_known() {
         producer_epoch: me.1,
         commit: true,
         bump: true,
-        wants_early_acks: false,
+        early_acks: None,
+        connection: Default::default(),
     };
     world.step(input(ask));
     let settling = Holder::Settling { first_offset: Offset(0), marker_offset: Offset(2) };

@@ -367,7 +367,7 @@ pub(crate) fn adding(
     check: TransactionCheck,
 ) -> Input {
     let claim = claim(id, owner, check);
-    input(AddPartitionsToTxn { claim, partitions: partitions.to_vec() })
+    input(AddPartitionsToTxn { claim, connection: Default::default(), partitions: partitions.to_vec() })
 }
 
 /// EndTxn.
@@ -378,7 +378,8 @@ pub(crate) fn ending(id: &str, owner: Owner, commit: bool, bump: bool) -> Input 
         producer_epoch: owner.1,
         commit,
         bump,
-        wants_early_acks: false,
+        early_acks: None,
+        connection: Default::default(),
     })
 }
 

@@ -22,7 +22,7 @@ pub(crate) mod tests {
     use proptest::option;
     use proptest::prelude::*;
 
-    fn any_address() -> impl Strategy<Value = NodeAddress> {
+    pub(crate) fn any_address() -> impl Strategy<Value = NodeAddress> {
         (".{0,8}", any::<u16>()).prop_map(|(host, port)| NodeAddress { host, port })
     }
 

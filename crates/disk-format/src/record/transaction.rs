@@ -1,10 +1,10 @@
-//! Transactional ids: updates, added partitions, the end, expiry, and permits.
+//! Transactional ids: updates, added partitions, the end, expiry, permits and the witness.
 
 use super::field::{DecodeError, Field, Reader, fields};
 use crate::span::FieldValue;
 use ottla_types::record::{
     Permit, PermitChanged, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionState,
-    TransactionStatus, TransactionUpdated,
+    TransactionStatus, TransactionUpdated, Witness, WitnessChanged,
 };
 
 impl Field for TransactionStatus {
@@ -43,10 +43,11 @@ impl Field for PermitChanged {
             Permit::AfterFirstStep => 1,
             Permit::AllSteps => 2,
             Permit::Revoked => 3,
-            Permit::Announced(_) => 4,
+            Permit::InDoubt(_) => 4,
+            Permit::AllStepsAtVersion1 => 5,
         };
         number.put(out);
-        if let Permit::Announced(tag) = self.permit {
+        if let Permit::InDoubt(tag) = self.permit {
             tag.put(out);
         }
     }
@@ -55,20 +56,21 @@ impl Field for PermitChanged {
         let transactional_id = input.field("transactional_id")?;
         let permit = match input.span("permit", None, "permit", take_plain_permit)? {
             Some(permit) => permit,
-            None => Permit::Announced(input.field("tag")?),
+            None => Permit::InDoubt(input.field("tag")?),
         };
         Ok(PermitChanged { transactional_id, permit })
     }
 }
 
-/// Returns `None` for `Permit::Announced`, which is followed by a tag.
+/// Returns `None` for `Permit::InDoubt`, which is followed by a tag.
 fn take_plain_permit(input: &mut Reader<'_>) -> Result<Option<Permit>, DecodeError> {
     let (number, permit, name) = input.choice("permit", |value| match value {
         0 => Some((0, Some(Permit::None), "none")),
         1 => Some((1, Some(Permit::AfterFirstStep), "after the first step")),
         2 => Some((2, Some(Permit::AllSteps), "all steps")),
         3 => Some((3, Some(Permit::Revoked), "revoked")),
-        4 => Some((4, None, "announced")),
+        4 => Some((4, None, "in doubt")),
+        5 => Some((5, Some(Permit::AllStepsAtVersion1), "all steps at version 1")),
         _ => None,
     })?;
     input.set_value(|| FieldValue::Named(number, name));
@@ -84,6 +86,8 @@ fields! {
     TransactionExtended { transactional_id, partitions, offset_partitions, at }
     TransactionEnded { state, marker, partitions }
     TransactionForgotten { transactional_id }
+    Witness { node_id, address, term, records }
+    WitnessChanged { witness }
 }
 
 #[cfg(test)]
@@ -92,6 +96,7 @@ pub(crate) mod tests {
     use crate::record::generators::{
         any_epoch, any_millis, any_offset, any_partition, any_producer, few, round_trip,
     };
+    use crate::record::node::tests::any_address;
     use crate::record::partition::tests::any_marker;
     use ottla_types::record::{LogRecord, TransactionRecord};
     use proptest::prelude::*;
@@ -124,10 +129,14 @@ pub(crate) mod tests {
             Permit::None,
             Permit::AfterFirstStep,
             Permit::AllSteps,
+            Permit::AllStepsAtVersion1,
             Permit::Revoked,
-            Permit::Announced(u64::MAX),
+            Permit::InDoubt(u64::MAX),
         ];
+        let witness = (any::<i32>(), any_address(), any::<u64>(), any::<u64>())
+            .prop_map(|(node_id, address, term, records)| Witness { node_id, address, term, records });
         prop_oneof![
+            prop::option::of(witness).prop_map(|witness| WitnessChanged { witness }.into()),
             (".{0,12}", prop::sample::select(permits)).prop_map(|(transactional_id, permit)| PermitChanged {
                 transactional_id,
                 permit

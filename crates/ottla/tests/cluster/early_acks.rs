@@ -1,19 +1,22 @@
 //! Early acknowledgements while the leader's writes are held back. `cargo xtask early-acks` has the stock clients.
 
 use crate::cluster::requests::{TOPIC, create, fetch, fetched, produce_with, produced};
-use crate::cluster::world::{Cluster, Node, Peer};
+use crate::cluster::world::{Cluster, Node, Peer, eventually};
+use ottla_broker::WitnessMemory;
 use ottla_bucket::Clock;
 use ottla_wire::batch::BatchBuilder;
 use ottla_wire::codec::Compression;
 use ottla_wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
-use ottla_wire::messages::{EndTxnRequest, InitProducerIdRequest, ProduceRequest, TxnOffsetCommitRequest};
+use ottla_wire::messages::{
+    ApiVersionsRequest, EndTxnRequest, InitProducerIdRequest, ProduceRequest, TxnOffsetCommitRequest,
+};
 use ottla_wire::{ErrorCode, Uuid};
 use std::time::Duration;
 
-pub(crate) const ID: &str = "billing-1";
-pub(crate) const PATTERN: (&str, &str) = ("ottla.transactions.early.ack.pattern", "billing-.*");
+const ID: &str = "billing-1";
+const PATTERN: (&str, &str) = ("ottla.transactions.early.ack.pattern", "billing-.*");
 
 /// A producer of transaction version 2.
 struct Producer {
@@ -24,10 +27,34 @@ struct Producer {
     sequence: i32,
 }
 
+async fn connect_as_java(node: &Node) -> Peer {
+    let mut peer = node.connect().await;
+    let library = ApiVersionsRequest {
+        client_software_name: "apache-kafka-java".into(),
+        client_software_version: "4.4.0".into(),
+        ..Default::default()
+    };
+    peer.call(&library, 3).await;
+    peer
+}
+
+/// A leader, and the replica that it has appointed as its witness.
+async fn leader_and_witness(cluster: &Cluster) -> (Node, Node) {
+    let leader = cluster.node().await;
+    let witness = cluster.node().await;
+    await_witness(&leader, Some(2)).await;
+    (leader, witness)
+}
+
+async fn await_witness(leader: &Node, id: Option<i32>) {
+    eventually(async || leader.server.as_ref().unwrap().context().witness() == id).await;
+    leader.host.settled().await.unwrap();
+}
+
 impl Producer {
     /// Returns after a first commit with offsets.
     async fn start(node: &Node) -> Producer {
-        let mut peer = node.connect().await;
+        let mut peer = connect_as_java(node).await;
         let topic_id = create(&mut peer).await;
         let init = InitProducerIdRequest {
             transactional_id: Some(ID.into()),
@@ -106,7 +133,7 @@ impl Producer {
 #[tokio::test]
 async fn t_301_only_the_commit_waits_and_no_consumer_sees_the_steps_before_they_are_durable() {
     let cluster = Cluster::new(&[PATTERN]);
-    let node = cluster.node().await;
+    let (node, _witness) = leader_and_witness(&cluster).await;
     let mut producer = Producer::start(&node).await;
     node.gate.close();
     producer.produce(1).await;
@@ -122,9 +149,13 @@ async fn t_301_only_the_commit_waits_and_no_consumer_sees_the_steps_before_they_
 
 #[tokio::test]
 async fn t_300_steps_wait_by_default_for_other_ids_and_at_a_lower_level() {
-    for settings in [&[][..], &[(PATTERN.0, "billing")], &[PATTERN, ("ottla.cluster.level.max", "6")]] {
+    for settings in [&[][..], &[(PATTERN.0, "billing")], &[PATTERN, ("ottla.cluster.level.max", "9")]] {
         let cluster = Cluster::new(settings);
         let node = cluster.node().await;
+        let _replica = cluster.node().await;
+        if settings == [(PATTERN.0, "billing")] {
+            await_witness(&node, Some(2)).await;
+        }
         let mut producer = Producer::start(&node).await;
         node.gate.close();
         producer.assert_produce_waits(1).await;
@@ -132,28 +163,76 @@ async fn t_300_steps_wait_by_default_for_other_ids_and_at_a_lower_level() {
 }
 
 #[tokio::test]
-async fn t_302_t_304_a_crash_of_the_leader_aborts_the_transaction_and_a_stop_does_not() {
-    for is_crash in [true, false] {
+async fn t_306_steps_wait_without_a_witness_until_another_replica_is_appointed() {
+    let cluster = Cluster::new(&[PATTERN]);
+    let (leader, mut witness) = leader_and_witness(&cluster).await;
+    let mut producer = Producer::start(&leader).await;
+    witness.server = None;
+    await_witness(&leader, None).await;
+    leader.gate.close();
+    producer.assert_produce_waits(1).await;
+    leader.gate.open();
+    producer.peer.receive::<ProduceRequest>(12).await.unwrap();
+
+    let _next = cluster.node().await;
+    await_witness(&leader, Some(3)).await;
+    producer.send_offset().await;
+    leader.gate.close();
+    producer.produce(1).await;
+}
+
+#[tokio::test]
+async fn t_306_a_replica_in_another_zone_replaces_a_witness_in_the_zone_of_the_leader() {
+    let mut cluster = Cluster::new(&[PATTERN, ("broker.rack", "a")]);
+    let (leader, _neighbor) = leader_and_witness(&cluster).await;
+    cluster.settings[1].1 = "b";
+    let _remote = cluster.node().await;
+    await_witness(&leader, Some(3)).await;
+}
+
+/// What happens while the last step of a transaction is not durable.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Takeover {
+    AfterStop,
+    ByWitness,
+    ByThirdNode,
+    ByRestartedWitness,
+}
+
+#[tokio::test]
+async fn t_302_t_304_t_308_only_the_loss_of_the_leader_and_its_witness_fails_a_commit() {
+    use Takeover::{AfterStop, ByRestartedWitness, ByThirdNode, ByWitness};
+    for takeover in [AfterStop, ByWitness, ByThirdNode, ByRestartedWitness] {
         let cluster = Cluster::new(&[PATTERN]);
-        let leader = cluster.node().await;
-        let mut successor = cluster.node().await;
+        let (leader, mut successor) = leader_and_witness(&cluster).await;
+        let witness = match takeover {
+            ByThirdNode => Some(std::mem::replace(&mut successor, cluster.node().await)),
+            AfterStop | ByWitness | ByRestartedWitness => None,
+        };
         let mut producer = Producer::start(&leader).await;
         leader.gate.close();
         producer.produce(1).await;
-        if !is_crash {
+        if let Some(witness) = &witness {
+            witness.gate.close();
+        } else if takeover == ByRestartedWitness {
+            successor.witness = WitnessMemory::default();
+        } else if takeover == AfterStop {
             leader.gate.open();
             leader.host.stop();
             successor.await_claim().await;
         }
         cluster.promote(&mut successor).await;
-        producer.peer = successor.connect().await;
+        let has_recovered = successor.host.metrics().recovered_records.get() > 0;
+        assert_eq!(has_recovered, matches!(takeover, ByWitness | ByThirdNode), "{takeover:?}");
+
+        producer.peer = connect_as_java(&successor).await;
         producer.send_offset().await;
-        if is_crash {
+        if takeover == ByRestartedWitness {
             assert_eq!(producer.end(true).await, ErrorCode::TRANSACTION_ABORTABLE);
             assert_eq!(producer.end(false).await, ErrorCode::NONE);
             producer.produce(1).await;
         }
-        assert_eq!(producer.end(true).await, ErrorCode::NONE);
+        assert_eq!(producer.end(true).await, ErrorCode::NONE, "{takeover:?}");
         assert_eq!(producer.visible().await, [0, 1]);
     }
 }
@@ -162,7 +241,7 @@ async fn t_302_t_304_a_crash_of_the_leader_aborts_the_transaction_and_a_stop_doe
 async fn t_305_steps_wait_when_the_log_is_far_behind_or_the_lease_has_ended() {
     for has_lease in [true, false] {
         let cluster = Cluster::new(&[PATTERN]);
-        let node = cluster.node().await;
+        let (node, _witness) = leader_and_witness(&cluster).await;
         let mut producer = Producer::start(&node).await;
         node.gate.close();
         if has_lease {

@@ -4,8 +4,8 @@
 
 use ottla_broker::host::{self, Host, HostOptions, HostThread, RunningHost, SkippedTime, Snapshots};
 use ottla_broker::{
-    AdvertisedAddress, ClusterKey, Context, ContextOptions, HeardAnnouncements, ListenerConfig, Membership,
-    NodeHealth, NodeOptions, Server, shared_settings,
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, ListenerConfig, Membership, NodeHealth,
+    NodeOptions, Server, WitnessMemory, shared_settings,
 };
 use ottla_bucket::{Client, Clock, MemoryBucket};
 use ottla_core::config::Settings;
@@ -82,7 +82,7 @@ pub(crate) struct Node {
     pub(crate) gate: Arc<Gate>,
     pub(crate) host: Host,
     pub(crate) health: NodeHealth,
-    pub(crate) heard: HeardAnnouncements,
+    pub(crate) witness: WitnessMemory,
     follower: Option<HostThread>,
 }
 
@@ -151,7 +151,7 @@ impl Cluster {
             gate,
             host,
             health: NodeHealth::default(),
-            heard: HeardAnnouncements::default(),
+            witness: WitnessMemory::default(),
             follower,
         };
         self.serve(&mut node, reader, socket, advertised).await?;
@@ -179,7 +179,7 @@ impl Cluster {
             },
             settings,
             health: node.health.clone(),
-            heard: node.heard.clone(),
+            witness: node.witness.clone(),
         };
         let membership = Membership::join(&node.host, &reader, options, internal).await?;
         let options = ContextOptions::new(served.advertised().clone(), "bucket");

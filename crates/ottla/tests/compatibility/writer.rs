@@ -107,8 +107,16 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
 }
 
 fn write_permit(storage: &Storage, program: &Program, player: &mut Player) {
-    let server = storage.serve(program, &["ottla.transactions.early.ack.pattern=.*-early"]);
+    let pattern = ["ottla.transactions.early.ack.pattern=.*-early"];
+    let server = storage.serve(program, &pattern);
+    let witness = matches!(storage, Storage::Bucket(_)).then(|| program.serve(&storage.flags(), &pattern));
+    if witness.is_some() {
+        // A version without witnesses lacks the metric.
+        wait_for("a witness", || server.metric("ottla_early_ack_witness") != Some(-1.0));
+    }
     player.play("permits", &mut Session::log_in(&server), None);
+    // The leader must not notice the end of its witness.
+    drop(server);
 }
 
 fn newest_snapshot(storage: &Storage) -> Option<String> {

@@ -1,6 +1,6 @@
 //! The records of transactional ids and producer ids.
 
-use super::Marker;
+use super::{Marker, NodeAddress};
 use crate::{Millis, Offset, ProducerEpoch, ProducerId, TopicPartition};
 
 /// A record of transactional ids and producer ids.
@@ -19,6 +19,8 @@ pub enum TransactionRecord {
     TransactionForgotten(TransactionForgotten),
     /// A transactional id gained or lost its permit for early acknowledgements (T-300).
     PermitChanged(PermitChanged),
+    /// A replica became the witness of early acknowledgements, or the witness was dismissed (T-306).
+    WitnessChanged(WitnessChanged),
 }
 
 /// Producer ids that count as assigned.
@@ -106,28 +108,29 @@ pub struct TransactionForgotten {
     pub transactional_id: String,
 }
 
-/// Which steps of an id's transactions the leader may acknowledge before they are durable. The permit tells the next
-/// leader which transactions may have lost a step.
+/// Which steps of an id's transactions the leader may acknowledge before they are durable. If the witness is lost
+/// together with the leader, the permit tells the next leader which transactions may have lost a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permit {
     /// No steps.
     None,
     /// All steps but the one that begins a transaction. It is for transaction version 1.
     AfterFirstStep,
-    /// Like `AfterFirstStep`, but also covers the first step once it has been announced to replicas. Holds the
-    /// announcement tag of the id's last committed transaction.
-    Announced(u64),
+    /// All steps, at transaction version 1.
+    AllStepsAtVersion1,
     /// All steps. It is for transaction version 2.
     AllSteps,
-    /// The leader that granted the permit has crashed. The id commits nothing until its epoch changes, which also ends
-    /// this state.
+    /// A whole transaction may be lost after the id's last commit, so a request to end a transaction is ambiguous
+    /// (T-307). The number is a tag that only leaders at levels 8 and 9 use.
+    InDoubt(u64),
+    /// Steps may be lost. The id commits nothing until its epoch changes, which also ends this state.
     Revoked,
 }
 
 impl Permit {
     /// Whether it allows any early acknowledgement.
     pub fn is_granted(self) -> bool {
-        matches!(self, Permit::AfterFirstStep | Permit::Announced(_) | Permit::AllSteps)
+        matches!(self, Permit::AfterFirstStep | Permit::AllStepsAtVersion1 | Permit::AllSteps)
     }
 }
 
@@ -138,4 +141,24 @@ pub struct PermitChanged {
     pub transactional_id: String,
     /// It replaces the previous one.
     pub permit: Permit,
+}
+
+/// The replica that holds the records which are not durable yet, so that the next leader can append them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Witness {
+    /// Its broker id.
+    pub node_id: i32,
+    /// The address at which other nodes reach it.
+    pub address: NodeAddress,
+    /// The replica's own number for this term as a witness. A restarted process does not know it.
+    pub term: u64,
+    /// How many [witnessed](super::LogRecord::is_witnessed) records have followed its appointment. It is 0 in the log.
+    pub records: u64,
+}
+
+/// The new witness.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WitnessChanged {
+    /// None after a dismissal.
+    pub witness: Option<Witness>,
 }

@@ -141,6 +141,21 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
         "Commits that were refused because a crash may have lost steps that were acknowledged early",
         metrics.refused_commits.get(),
     )?;
+    encoder.gauge(
+        "ottla_early_ack_witness",
+        "The id of the replica that holds the steps which are acknowledged early, or -1",
+        app.broker.witness().unwrap_or(-1),
+    )?;
+    encoder.counter(
+        "ottla_witness_sent_bytes",
+        "Bytes of records that the leader has sent to its witness",
+        metrics.witness_bytes.get(),
+    )?;
+    encoder.counter(
+        "ottla_witness_recovered_records",
+        "Log records that this leader has fetched from the witness of its predecessor",
+        metrics.recovered_records.get(),
+    )?;
     encoder.counters(
         "ottla_transactions_ended",
         "Transactions that committed, or aborted for any reason",

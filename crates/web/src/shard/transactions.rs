@@ -176,7 +176,7 @@ impl TransactionDetail {
             age_ms: is_open.then(|| now.since(state.started).0),
             updated_ms: state.updated.0,
             early_acks: permit.is_granted(),
-            steps_lost: permit == Permit::Revoked,
+            steps_lost: matches!(permit, Permit::Revoked | Permit::InDoubt(_)),
             partitions: rows.filter_map(|at| PartitionRow::of(shard, *at, transaction, &open)).collect(),
             staged: staged.collect(),
         }

@@ -21,7 +21,7 @@ const TINY_TAIL_BATCHES: u64 = 10;
 const DAY_MILLIS: i64 = 86_400_000;
 
 #[derive(Clone, Copy, Debug)]
-enum Fault {
+pub(super) enum Fault {
     Process(Order),
     /// Nothing passes between the node and the others.
     Isolation,
@@ -149,12 +149,12 @@ impl Cluster {
         self.world.find(format!("stall: {otherwise}"));
     }
 
-    fn leader(&self) -> Option<usize> {
+    pub(super) fn leader(&self) -> Option<usize> {
         (0..NODES).find(|node| self.network.leads(*node))
     }
 
     /// Most faults strike the leader.
-    fn choose(&self, random: &mut Random) -> (usize, Fault) {
+    pub(super) fn choose(&self, random: &mut Random) -> (usize, Fault) {
         let leader = self.leader().filter(|_| random.per_mille(600));
         let node = leader.unwrap_or_else(|| random.within(0..NODES as u64) as usize);
         let crash = Order::CrashAfter(random.within(1..6) as u32);
@@ -170,7 +170,7 @@ impl Cluster {
         (node, fault)
     }
 
-    fn strike(&self, node: usize, fault: Fault) {
+    pub(super) fn strike(&self, node: usize, fault: Fault) {
         self.world.say(format_args!("node {node}: {fault:?}"));
         count(&self.world.figures.node_faults);
         match fault {

@@ -15,8 +15,8 @@ use crate::random::Random;
 use crate::world::{World, count, rest};
 use ottla_broker::host::{DrivenHost, DrivenNode, DrivenReplica, Host, drive_on_bucket};
 use ottla_broker::{
-    AdvertisedAddress, ClusterKey, Context, ContextOptions, FaultKind, HeardAnnouncements, ListenerConfig,
-    Membership, NodeHealth, NodeOptions, PeerListener, Randomness, SecurityProtocol, StreamServer,
+    AdvertisedAddress, ClusterKey, Context, ContextOptions, FaultKind, ListenerConfig, Membership,
+    NodeHealth, NodeOptions, PeerListener, Randomness, SecurityProtocol, StreamServer, WitnessMemory,
 };
 use ottla_bucket::{Client, MemoryBucket, MemoryDatabase, SplitBucket};
 use ottla_store::{BucketOptions, LogReader, OpenError};
@@ -42,6 +42,8 @@ pub(super) enum Order {
     Stop,
     /// It ends with this request to the bucket, whose response it does not receive, and starts again.
     CrashAfter(u32),
+    /// The same, counted from its next takeover.
+    CrashAsLeader(u32),
     /// It does nothing until the next order.
     Freeze,
     /// Each of its requests to the stores takes up to 1.5 s.
@@ -59,6 +61,8 @@ pub(super) enum Order {
 pub(super) struct Ailments {
     is_slow: bool,
     has_lost_stores: bool,
+    /// See [`Order::CrashAsLeader`].
+    requests_as_leader: Option<u32>,
     clock_error: ClockError,
 }
 
@@ -83,6 +87,8 @@ pub(super) struct Node {
     pub(super) ailments: Ailments,
     /// That of the current role.
     pub(super) health: NodeHealth,
+    /// What the process holds as a witness. It remains when the node only reloads its state, as in the binary.
+    pub(super) witness: Option<WitnessMemory>,
     /// It grows whenever the node lists the runs, whose number has no limit.
     pub(super) run_listings: Arc<AtomicU64>,
 }
@@ -109,6 +115,9 @@ impl Node {
         loop {
             rest(&mut self.random, 400).await;
             let exit = self.run_process().await;
+            if exit.stays_down || self.has_crashed() {
+                self.witness = None;
+            }
             self.bucket.disconnect_after(0);
             self.say(format_args!("ends: {exit:?}"));
             if exit.resigns && !exit.stays_down {
@@ -147,14 +156,14 @@ impl Node {
         let heartbeat = HEARTBEAT.min(options.timing().max_heartbeat);
         count(&self.world.figures.lives);
         let started = drive_on_bucket(options, self.world.plan.host(), &|| self.now());
-        let heard = HeardAnnouncements::default();
+        let witness = self.witness.get_or_insert_with(|| WitnessMemory::new(self.random.next())).clone();
         let mut role = started.map_err(|error| self.note_failure(&error));
         loop {
             let node = match role {
                 Ok(node) => node,
                 Err(exit) => return exit,
             };
-            let joining = tokio::spawn(self.join(node.host().clone(), node.reader(), heard.clone()));
+            let joining = tokio::spawn(self.join(node.host().clone(), node.reader(), witness.clone()));
             role = match node {
                 DrivenNode::Leader(leader) => Err(self.lead(leader, heartbeat).await),
                 DrivenNode::Replica(replica) => self.follow(replica).await,
@@ -182,7 +191,7 @@ impl Node {
         &mut self,
         host: Host,
         reader: LogReader,
-        heard: HeardAnnouncements,
+        witness: WitnessMemory,
     ) -> impl Future<Output = Option<()>> + use<> {
         let network = Arc::clone(&self.network);
         let number = self.number;
@@ -208,7 +217,7 @@ impl Node {
                 internal: AdvertisedAddress { port: 9093, ..advertised.clone() },
                 settings,
                 health,
-                heard,
+                witness,
             };
             let membership = Membership::join(&host, &reader, options, PeerListener::InMemory(peers)).await;
             let options = ContextOptions { randomness, ..ContextOptions::new(advertised, "bucket") };
@@ -227,6 +236,7 @@ impl Node {
             None | Some(Order::Kill) => return Err(Exit { resigns: false, stays_down: true }),
             Some(Order::Stop) => return Err(Exit { resigns: true, stays_down: true }),
             Some(Order::CrashAfter(requests)) => self.bucket.disconnect_after(requests),
+            Some(Order::CrashAsLeader(requests)) => self.ailments.requests_as_leader = Some(requests),
             Some(Order::SlowDown) => self.ailments.is_slow = true,
             Some(Order::LoseStores) => {
                 self.ailments.has_lost_stores = true;
@@ -235,6 +245,7 @@ impl Node {
             Some(Order::JumpClock(millis)) => self.ailments.clock_error.store(millis, Relaxed),
             Some(Order::Recover) => {
                 self.ailments.is_slow = false;
+                self.ailments.requests_as_leader = None;
                 self.ailments.clock_error.store(0, Relaxed);
                 if std::mem::take(&mut self.ailments.has_lost_stores) {
                     self.bucket.disconnect_after(u32::MAX);
@@ -289,11 +300,20 @@ impl Node {
     async fn lead(&mut self, mut leader: Box<DrivenHost>, heartbeat: Duration) -> Exit {
         self.say(format_args!("leads from {}", leader.ends().0.0));
         count(&self.world.figures.takeovers);
+        if let Some(requests) = self.ailments.requests_as_leader.take() {
+            // One more, because a node without any request left counts as crashed before it has recalled the witness.
+            self.bucket.disconnect_after(requests + 1);
+        }
         let uploaded_before = leader.host().metrics().uploaded.get();
         let Err(exit) = self.turn_until_exit(&mut leader, heartbeat).await;
         let uploaded = leader.host().metrics().uploaded.get() - uploaded_before;
         self.world.figures.uploaded_by_leaders.fetch_add(uploaded, Relaxed);
         self.world.figures.rewritten.fetch_add(leader.host().metrics().rewritten.get(), Relaxed);
+        self.world.figures.early_acks.fetch_add(leader.host().metrics().early_acks.get(), Relaxed);
+        self.world
+            .figures
+            .recovered_records
+            .fetch_add(leader.host().metrics().recovered_records.get(), Relaxed);
         // The log flushes and resigns when it is dropped.
         if !exit.resigns {
             self.bucket.disconnect_after(0);

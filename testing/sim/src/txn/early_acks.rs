@@ -1,11 +1,13 @@
 //! What a producer may expect of a broker that acknowledges the steps of transactions early.
+//!
+//! While the leader and its witness never fail together, it may expect all that it can without the setting: no commit
+//! is refused, and each acknowledged record keeps its offset. Otherwise the checker still demands whole transactions.
 
 use super::{Producer, Trouble};
 use crate::client::{Care, PATIENCE};
 use crate::world::{World, count};
 use ottla_checker::{OpId, Value};
 use ottla_wire::messages::ApiVersionsRequest;
-use std::sync::atomic::Ordering::Relaxed;
 
 #[derive(Default)]
 pub(super) struct EarlyAcks {
@@ -13,51 +15,57 @@ pub(super) struct EarlyAcks {
     pub(super) has_sent_offsets: bool,
     /// Offsets that are certain only once their transaction has committed.
     provisional: Vec<(OpId, Value, i64)>,
-    /// The crashes of the broker before the last successful commit was sent.
-    crashes_before_commit: u64,
 }
 
 impl Producer {
+    fn may_lose_steps(&self) -> bool {
+        self.client.world.plan.may_lose_steps() && self.early.has_sent_offsets
+    }
+
     /// Notes where records have landed.
     pub(super) fn note_offsets(&mut self, op: OpId, offsets: Vec<(Value, i64)>) {
-        let world = &self.client.world;
         self.early.provisional.extend(offsets.into_iter().map(|(value, offset)| (op, value, offset)));
-        if !(world.plan.has_early_acks() && self.early.has_sent_offsets) {
-            self.early.confirm(world);
+        if !self.may_lose_steps() {
+            self.early.confirm(&self.client.world);
         }
     }
 
-    /// At transaction version 1, the broker grants permits only to the libraries that it knows.
-    pub(super) async fn name_library(&mut self) {
-        if self.client.world.plan.has_early_acks() && !self.second {
-            let request = ApiVersionsRequest {
-                client_software_name: "librdkafka".into(),
-                client_software_version: "2.16.0".into(),
-                ..Default::default()
-            };
-            // After a lost connection the commit comes from an unknown library, which is worth testing too.
-            let _ = self.client.ask(&request, 3, Care::Strict, PATIENCE).await;
-        }
-    }
-
-    /// Whether every node that has heard of the last transaction may be gone or cut off. A commit is then fenced.
-    pub(super) fn may_be_in_doubt(&self) -> bool {
+    /// A third of the producers of transaction version 1 present themselves as Java 3, and the others as librdkafka.
+    pub(super) fn is_java_3(&self) -> bool {
         let plan = &self.client.world.plan;
-        let has_overlapping_faults = plan.cluster.as_ref().is_some_and(|cluster| !cluster.has_single_events);
-        plan.has_early_acks()
-            && !plan.has_wal()
-            && has_overlapping_faults
-            && !self.second
-            && self.early.has_sent_offsets
+        let number = plan.seed + self.id.bytes().map(u64::from).sum::<u64>();
+        plan.has_early_acks() && !self.second && number.is_multiple_of(3)
+    }
+
+    /// The broker grants permits only to the libraries that it knows.
+    pub(super) async fn name_library(&mut self) {
+        if !self.client.world.plan.has_early_acks() {
+            return;
+        }
+        let (name, version) = match (self.second, self.is_java_3()) {
+            (true, _) => ("apache-kafka-java", "4.4.0"),
+            (false, true) => ("apache-kafka-java", "3.9.1"),
+            (false, false) => ("librdkafka", "2.16.0"),
+        };
+        let request = ApiVersionsRequest {
+            client_software_name: name.into(),
+            client_software_version: version.into(),
+            ..Default::default()
+        };
+        // After a lost connection the commit comes from an unknown library, which is worth testing too.
+        let _ = self.client.ask(&request, 3, Care::Strict, PATIENCE).await;
+    }
+
+    /// Whether a whole transaction may be lost, so that the end of one is fenced. That must not happen to Java.
+    pub(super) fn may_be_in_doubt(&self) -> bool {
+        self.may_lose_steps() && !self.second && !self.is_java_3()
     }
 
     /// Judges a commit that was refused because steps may have been lost.
     pub(super) fn lose_steps(&mut self) -> Trouble {
         let world = &self.client.world;
         count(&world.figures.refused_commits);
-        let may_have_crashed =
-            world.network.is_some() || world.figures.crashes.load(Relaxed) > self.early.crashes_before_commit;
-        if !(world.plan.has_early_acks() && self.early.has_sent_offsets && may_have_crashed) {
+        if !self.may_lose_steps() {
             world.find(format!("{}: a commit is refused although no step can be lost", self.client.name));
         }
         Trouble::Abort
@@ -65,17 +73,11 @@ impl Producer {
 }
 
 impl EarlyAcks {
-    /// `crashes` is their number when the commit was first sent.
-    pub(super) fn commit(&mut self, world: &World, crashes: u64) {
-        self.crashes_before_commit = crashes;
-        self.confirm(world);
-    }
-
     pub(super) fn forget_transaction(&mut self) {
         self.provisional.clear();
     }
 
-    fn confirm(&mut self, world: &World) {
+    pub(super) fn confirm(&mut self, world: &World) {
         let mut history = world.history();
         self.provisional.drain(..).for_each(|(op, value, offset)| history.ack(op, value, offset));
     }

@@ -46,7 +46,7 @@ pub(crate) fn step_answered(ctx: &Context, transactional_id: &str, submitted: In
     let wait = submitted.elapsed();
     let settings = ctx.host.settings();
     if wait >= NOTICEABLE_WAIT
-        && settings.early_acks.is_available()
+        && super::early_acks::could_help(ctx)
         && !settings.early_acks.selects(transactional_id)
     {
         settings

@@ -1,12 +1,12 @@
-//! Which transactional ids the configuration selects for early acknowledgements, and which of them hold a permit.
+//! Which transactional ids the configuration selects for early acknowledgements, which of them hold a permit, and
+//! which node is the witness.
 
+use crate::observe::log_limit::LogLimit;
 use ottla_core::Shard;
-use ottla_core::nodes::EARLY_ACKS_LEVEL;
 use ottla_pattern::Re2Pattern;
 use ottla_sync::Mutex;
 use ottla_types::record::{PermitChanged, TransactionForgotten, TransactionRecord};
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Once};
 
 /// A longer id is never selected, which bounds the time of a match.
@@ -15,18 +15,22 @@ const MAX_ID_BYTES: usize = 1000;
 #[derive(Debug)]
 pub(crate) struct EarlyAcks {
     pattern: Mutex<Option<Arc<Re2Pattern>>>,
-    is_available: AtomicBool,
-    level_warning: Once,
+    /// For the warning that the pattern has no effect.
+    pub(crate) warning: Once,
+    pub(crate) refusal_warnings: LogLimit,
     holders: Mutex<BTreeSet<String>>,
+    /// The broker id of the witness.
+    witness: Mutex<Option<i32>>,
 }
 
 impl EarlyAcks {
     pub(super) fn new(shard: &Shard) -> EarlyAcks {
         EarlyAcks {
             pattern: Mutex::default(),
-            is_available: shard.nodes().allows(EARLY_ACKS_LEVEL).into(),
-            level_warning: Once::new(),
+            warning: Once::new(),
+            refusal_warnings: LogLimit::default(),
             holders: Mutex::new(shard.transactions().permit_holders().map(str::to_owned).collect()),
+            witness: Mutex::new(shard.transactions().witness().map(|witness| witness.node_id)),
         }
     }
 
@@ -35,11 +39,6 @@ impl EarlyAcks {
         let pattern = shard.catalog().settings().early_ack_pattern();
         let pattern = pattern.inspect_err(|error| tracing::warn!(%error, "early acknowledgements are off"));
         *self.pattern.lock() = pattern.ok().flatten().map(Arc::new);
-    }
-
-    /// Call this after every node command, because a leader that re-registers might not append a record.
-    pub(in crate::host) fn note_level(&self, shard: &Shard) {
-        self.is_available.store(shard.nodes().allows(EARLY_ACKS_LEVEL), Relaxed);
     }
 
     pub(super) fn applied(&self, record: &TransactionRecord) {
@@ -51,28 +50,26 @@ impl EarlyAcks {
             | TransactionRecord::TransactionForgotten(TransactionForgotten { transactional_id }) => {
                 self.holders.lock().remove(transactional_id);
             }
+            TransactionRecord::WitnessChanged(changed) => {
+                *self.witness.lock() = changed.witness.as_ref().map(|witness| witness.node_id);
+            }
             _ => {}
         }
     }
 
-    /// On the leader: whether every node can read permits.
-    pub(crate) fn is_available(&self) -> bool {
-        self.is_available.load(Relaxed)
+    /// Whether any id may be selected, so that the leader needs a witness.
+    pub(crate) fn has_pattern(&self) -> bool {
+        self.pattern.lock().is_some()
     }
 
-    /// On the leader: whether the id should get early acknowledgements.
+    /// Whether the pattern matches the id.
     pub(crate) fn selects(&self, transactional_id: &str) -> bool {
         let Some(pattern) = self.pattern.lock().clone() else { return false };
-        if !self.is_available() {
-            self.level_warning.call_once(|| {
-                tracing::warn!(
-                    "ottla.transactions.early.ack.pattern has no effect at this cluster level: upgrade all nodes, \
-                     then run `ottla cluster level {EARLY_ACKS_LEVEL}`"
-                );
-            });
-            return false;
-        }
         transactional_id.len() <= MAX_ID_BYTES && pattern.matches(transactional_id)
+    }
+
+    pub(crate) fn witness(&self) -> Option<i32> {
+        *self.witness.lock()
     }
 
     pub(crate) fn has_permit(&self, transactional_id: &str) -> bool {

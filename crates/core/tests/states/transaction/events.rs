@@ -253,15 +253,27 @@ impl Ask {
             Ask::Init => init(Some(pair)),
             Ask::Add(place) => {
                 let claim = claim(TransactionCheck::Add);
-                input(AddPartitionsToTxn { claim, partitions: partitions(place) })
+                input(AddPartitionsToTxn {
+                    claim,
+                    connection: Default::default(),
+                    partitions: partitions(place),
+                })
             }
             Ask::Verify(place) => {
                 let claim = claim(TransactionCheck::Verify);
-                input(AddPartitionsToTxn { claim, partitions: partitions(place) })
+                input(AddPartitionsToTxn {
+                    claim,
+                    connection: Default::default(),
+                    partitions: partitions(place),
+                })
             }
             Ask::Group(place) => {
                 let claim = claim(TransactionCheck::Add);
-                input(AddOffsetsToTxn { claim, group_id: place.group().to_owned() })
+                input(AddOffsetsToTxn {
+                    claim,
+                    connection: Default::default(),
+                    group_id: place.group().to_owned(),
+                })
             }
             Ask::Stage(version, place) => stage(pair, version, place, staged(pair)),
             Ask::Send(version, place) => {
@@ -276,7 +288,8 @@ impl Ask {
                     producer_epoch: pair.1,
                     commit,
                     bump,
-                    wants_early_acks: false,
+                    early_acks: None,
+                    connection: Default::default(),
                 })
             }
         }

@@ -1,0 +1,57 @@
+//! Decides which permit for early acknowledgements a client can earn (T-300).
+
+use crate::context::{Context, Role};
+use crate::session::{Session, Workaround};
+use ottla_core::nodes::WITNESS_LEVEL;
+use ottla_core::transactions::EarlyAckTerms;
+use ottla_types::record::Permit;
+
+/// The terms for a commit; none if the id is not selected or its client is not known to recover.
+pub(crate) fn terms(
+    ctx: &Context,
+    session: &Session,
+    transactional_id: &str,
+    is_version_2: bool,
+) -> Option<EarlyAckTerms> {
+    let early_acks = &ctx.host.settings().early_acks;
+    if !early_acks.selects(transactional_id) {
+        return None;
+    }
+    if let Some(obstacle) = obstacle(ctx) {
+        early_acks
+            .warning
+            .call_once(|| tracing::warn!("ottla.transactions.early.ack.pattern has no effect {obstacle}"));
+        return None;
+    }
+    let permit = if is_version_2 {
+        session.needs(Workaround::EarlyAcksAtVersion2).then_some(Permit::AllSteps)?
+    } else if !session.needs(Workaround::EarlyAcksAtVersion1) {
+        return None;
+    } else if session.needs(Workaround::DurableFirstStep) {
+        Permit::AfterFirstStep
+    } else {
+        Permit::AllStepsAtVersion1
+    };
+    Some(EarlyAckTerms {
+        permit,
+        repeats_any_transaction: session.needs(Workaround::KeepPermitWithoutOffsets),
+    })
+}
+
+/// Whether the setting would speed up a producer that it selects.
+pub(crate) fn could_help(ctx: &Context) -> bool {
+    obstacle(ctx).is_none() && ctx.host.settings().nodes().borrow().len() > 1
+}
+
+/// Why this broker can never have a witness, as the end of a sentence.
+fn obstacle(ctx: &Context) -> Option<String> {
+    if matches!(ctx.role, Role::Single) {
+        Some("on a single broker, because no second node can hold the steps".to_owned())
+    } else if ctx.host.settings().level() < WITNESS_LEVEL {
+        Some(format!(
+            "at this cluster level: upgrade all nodes, then run `ottla cluster level {WITNESS_LEVEL}`"
+        ))
+    } else {
+        None
+    }
+}

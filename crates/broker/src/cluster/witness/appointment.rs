@@ -1,0 +1,158 @@
+//! The leader chooses one of the replicas that offer to be its witness, feeds it, and replaces it if it is slow.
+//!
+//! A replica in another zone is preferred, so that the loss of a zone takes only one of the two nodes.
+
+use super::messages::{self, Confirmation, ShipmentMessage};
+use crate::context::Context;
+use crate::host::{Host, Shipment};
+use crate::peers::network::PeerStream;
+use crate::peers::requests::PeerRequest;
+use ottla_core::transactions::WitnessCommand;
+use ottla_types::record::{NodeAddress, Witness};
+use std::convert::Infallible;
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, MutexGuard};
+use tokio::time::{Instant, sleep, timeout};
+
+/// How long the leader holds the request of a replica that is not its witness.
+const CANDIDATE_WAIT: Duration = Duration::from_secs(2);
+/// How often an idle witness must show that it is alive. Until it is replaced, a crash of the leader fails commits.
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+/// A witness that is silent for this long is replaced. Replies do not wait that long, because the log releases them.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
+/// A confirmation is slow if it takes longer than this, and also longer than the write to the log.
+const SLOW_CONFIRMATION: Duration = Duration::from_millis(100);
+/// A witness is replaced after this many slow confirmations in a row.
+const MAX_SLOW_CONFIRMATIONS: usize = 8;
+
+/// The post of the witness, which one connection holds at a time.
+#[derive(Debug, Default)]
+pub(in crate::cluster) struct WitnessPost {
+    holder: Mutex<()>,
+    /// Each waiting candidate in another zone has a clone.
+    preferred_candidates: Arc<()>,
+}
+
+/// A replica's connection, and its last request, which the leader has not answered yet.
+struct Link {
+    stream: PeerStream,
+    request: PeerRequest,
+}
+
+/// Dismisses the witness however its connection ends.
+struct Appointment<'a> {
+    host: &'a Host,
+    term: u64,
+}
+
+impl Drop for Appointment<'_> {
+    fn drop(&mut self) {
+        self.host.change_witness(WitnessCommand::Dismiss(self.term));
+    }
+}
+
+impl Link {
+    /// Responds to the last request, and returns the number that the next one confirms.
+    async fn exchange(&mut self, shipment: &ShipmentMessage) -> io::Result<u64> {
+        let exchange = async {
+            self.request.respond_private(&mut self.stream, shipment).await?;
+            self.request = PeerRequest::read(&mut self.stream).await?;
+            Ok(self.request.decode_private::<Confirmation>()?.confirmed)
+        };
+        timeout(CONFIRMATION_TIMEOUT, exchange).await?
+    }
+
+    async fn probe(&mut self) -> io::Result<()> {
+        self.exchange(&ShipmentMessage::default()).await.map(drop)
+    }
+}
+
+impl WitnessPost {
+    /// Serves the connection of a replica that offers to be the witness.
+    pub(in crate::cluster) async fn serve(
+        &self,
+        context: &Context,
+        stream: PeerStream,
+        mut request: PeerRequest,
+    ) -> io::Result<Infallible> {
+        let Confirmation { term, node_id, host, port, .. } = request.decode_private()?;
+        let address = NodeAddress { host, port: port.try_into().map_err(io::Error::other)? };
+        let is_preferred = is_in_other_zone(context, node_id);
+        let host = &context.host;
+        let mut link = Link { stream, request };
+
+        let _holder = self.wait_for_turn(host, &mut link, is_preferred).await?;
+        link.probe().await?;
+        let _appointment = Appointment { host, term };
+        host.change_witness(WitnessCommand::Appoint(Witness { node_id, address, term, records: 0 }));
+        tracing::info!(node_id, "appointed a witness for early acknowledgements");
+        let Err(error) = self.feed(context, &mut link, term, is_preferred).await;
+        tracing::info!(node_id, reason = %error, "dismissed the witness");
+        Err(error)
+    }
+
+    /// Whether a replica should be, or remain, the witness.
+    fn is_wanted(&self, host: &Host, is_preferred: bool) -> bool {
+        let is_best = is_preferred || Arc::strong_count(&self.preferred_candidates) == 1;
+        is_best && host.settings().early_acks.has_pattern()
+    }
+
+    async fn wait_for_turn(
+        &self,
+        host: &Host,
+        link: &mut Link,
+        is_preferred: bool,
+    ) -> io::Result<MutexGuard<'_, ()>> {
+        let _candidacy = is_preferred.then(|| Arc::clone(&self.preferred_candidates));
+        loop {
+            if !self.is_wanted(host, is_preferred) {
+                sleep(CANDIDATE_WAIT).await;
+            } else if let Ok(holder) = timeout(CANDIDATE_WAIT, self.holder.lock()).await {
+                return Ok(holder);
+            }
+            link.probe().await?;
+        }
+    }
+
+    async fn feed(
+        &self,
+        context: &Context,
+        link: &mut Link,
+        term: u64,
+        is_preferred: bool,
+    ) -> io::Result<Infallible> {
+        let host = &context.host;
+        let mut confirmed = 0;
+        let mut slow_confirmations = 0;
+        while slow_confirmations < MAX_SLOW_CONFIRMATIONS {
+            let mut next = pin!(host.next_shipment(term, confirmed));
+            let Shipment { durable, first, records, end } = loop {
+                if !self.is_wanted(host, is_preferred) {
+                    return Err(io::Error::other(
+                        "it is not needed, or a replica in another zone is available",
+                    ));
+                }
+                match timeout(PROBE_INTERVAL, &mut next).await {
+                    Ok(shipment) => break shipment.map_err(io::Error::other)?,
+                    Err(_) => link.probe().await?,
+                }
+            };
+            let records: Vec<_> = records.iter().map(messages::encode).collect();
+            host.metrics().witness_bytes.add(records.iter().map(|entry| entry.len() as u64).sum());
+            let sent = Instant::now();
+            confirmed = link.exchange(&ShipmentMessage { durable, first, records }).await?;
+            let is_slow = sent.elapsed() > SLOW_CONFIRMATION && context.reader.durable() >= end;
+            slow_confirmations = if is_slow { slow_confirmations + 1 } else { 0 };
+        }
+        Err(io::Error::other("it confirms too slowly"))
+    }
+}
+
+fn is_in_other_zone(context: &Context, node_id: i32) -> bool {
+    let nodes = context.nodes();
+    let zone_of = |id: i32| nodes.iter().find(|node| node.id == id).map(|node| &node.zone);
+    zone_of(node_id) != zone_of(context.node_id)
+}

@@ -1,0 +1,73 @@
+//! A new leader fetches the records that only the witness of its predecessor holds (T-308).
+
+use super::messages::{self, RecallRequest, RecallResponse};
+use crate::cluster::monitor::Monitor;
+use crate::host::HostError;
+use crate::peers::forwarding::RECONNECT_PAUSE;
+use crate::peers::network::PeerStream;
+use crate::peers::requests::{self, PEER_TIMEOUT, PeerRequest};
+use crate::peers::service::PrivateService;
+use bytes::Bytes;
+use ottla_types::record::{LogRecord, Witness};
+use std::io;
+use tokio::time::{Instant, sleep, timeout_at};
+
+/// Passes those records to the host, or tells it that they are lost. Call this before any command.
+pub(in crate::cluster) async fn recover_records(monitor: &Monitor) -> Result<(), HostError> {
+    let host = &monitor.host;
+    let witness = host.peek(|shard, _, _| shard.transactions().witness_to_recall().cloned()).await?;
+    let Some(witness) = witness else { return Ok(()) };
+    let records = recall(monitor, &witness).await;
+    match &records {
+        Ok(records) => {
+            tracing::info!(
+                witness = witness.node_id,
+                records = records.len(),
+                "recovered the steps that the witness holds"
+            );
+        }
+        Err(error) => {
+            tracing::warn!(witness = witness.node_id, %error, "the witness is lost too, so some commits will be refused");
+        }
+    }
+    host.append_recalled(records.ok())
+}
+
+async fn recall(monitor: &Monitor, witness: &Witness) -> io::Result<Vec<LogRecord>> {
+    let entries = match monitor.witness.recall(witness.term, witness.records) {
+        None if witness.address != monitor.address => ask_until_deadline(monitor, witness).await?,
+        own => own,
+    };
+    let entries = entries.ok_or_else(|| io::Error::other("it has restarted"))?;
+    entries.iter().map(messages::decode).collect()
+}
+
+/// The witness may be changing its role, so a failed connection is tried again. Clients wait meanwhile.
+async fn ask_until_deadline(monitor: &Monitor, witness: &Witness) -> io::Result<Option<Vec<Bytes>>> {
+    let deadline = Instant::now() + PEER_TIMEOUT;
+    let request = RecallRequest { term: witness.term, first: witness.records };
+    loop {
+        let ask = async {
+            let mut stream =
+                timeout_at(deadline, requests::connect(&monitor.key, &witness.address)).await??;
+            requests::call_private::<RecallResponse>(&mut stream, PrivateService::Recall, &request).await
+        };
+        match ask.await {
+            Ok(response) => return Ok(response.is_complete.then_some(response.records)),
+            Err(error) if Instant::now() + RECONNECT_PAUSE >= deadline => return Err(error),
+            Err(_) => sleep(RECONNECT_PAUSE).await,
+        }
+    }
+}
+
+/// The witness's side, in any role.
+pub(in crate::cluster) async fn respond_to_recall(
+    monitor: &Monitor,
+    mut stream: PeerStream,
+    mut request: PeerRequest,
+) -> io::Result<()> {
+    let RecallRequest { term, first } = request.decode_private()?;
+    let records = monitor.witness.recall(term, first);
+    let response = RecallResponse { is_complete: records.is_some(), records: records.unwrap_or_default() };
+    request.respond_private(&mut stream, &response).await
+}

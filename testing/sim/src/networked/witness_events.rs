@@ -1,0 +1,90 @@
+//! Faults that aim at early acknowledgements: of the leader while it has a witness, of the witness, and of both.
+
+use super::events::{Cluster, Fault};
+use super::node::Order;
+use crate::plan::NODES;
+use crate::random::Random;
+use crate::world::rest;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// After this time, the leader has noticed the loss of a witness, and its dismissal is durable.
+const SETTLING_TIME: Duration = Duration::from_millis(2500);
+/// Long enough for a takeover, and too short for a replica without a session to yield.
+const TAKEOVER_TIME: Duration = Duration::from_secs(4);
+
+/// The nodes by their parts.
+#[derive(Clone, Copy)]
+struct Cast {
+    leader: usize,
+    witness: usize,
+    other: usize,
+}
+
+impl Cluster {
+    /// Runs until it is aborted. Each event begins in a complete cluster that has a witness.
+    pub(super) async fn witness_events(self, mut random: Random) {
+        loop {
+            sleep(SETTLING_TIME).await;
+            rest(&mut random, 1000).await;
+            if random.per_mille(850) {
+                self.await_early_ack().await;
+            }
+            let Some(cast) = self.cast() else { continue };
+            match random.within(0..6) {
+                0..=3 if self.world.plan.may_lose_steps() => self.lose_both(cast, &mut random).await,
+                0 | 1 => self.crash_two_leaders_in_a_row(cast, &mut random).await,
+                2 => {
+                    self.strike(cast.leader, Fault::Process(Order::Kill));
+                    rest(&mut random, 5000).await;
+                }
+                _ => {
+                    let (node, fault) = self.choose(&mut random);
+                    self.strike(node, fault);
+                    rest(&mut random, 5000).await;
+                }
+            }
+            for node in 0..NODES {
+                self.recover(node);
+            }
+        }
+    }
+
+    /// Returns right after the leader has acknowledged a step that is not durable, or if it does so for none in a while.
+    async fn await_early_ack(&self) {
+        let count = || self.network.early_acks(self.leader()?);
+        let before = count();
+        for _ in 0..5000 {
+            sleep(Duration::from_millis(1)).await;
+            if count() != before {
+                return;
+            }
+        }
+    }
+
+    fn cast(&self) -> Option<Cast> {
+        let leader = self.leader().filter(|_| self.network.is_complete())?;
+        let witness = self.network.witness_of(leader)?;
+        let other = (0..NODES).find(|node| ![leader, witness].contains(node))?;
+        Some(Cast { leader, witness, other })
+    }
+
+    /// The third node takes over, and crashes before or after the recalled records are durable.
+    async fn crash_two_leaders_in_a_row(&self, cast: Cast, random: &mut Random) {
+        self.strike(cast.other, Fault::Process(Order::CrashAsLeader(random.within(0..3) as u32)));
+        self.strike(cast.witness, Fault::Process(Order::LoseStores));
+        self.strike(cast.leader, Fault::Process(Order::Kill));
+        sleep(TAKEOVER_TIME).await;
+    }
+
+    async fn lose_both(&self, cast: Cast, random: &mut Random) {
+        let crash = Fault::Process(Order::Kill);
+        self.strike(cast.leader, random.pick(&[crash, crash, Fault::Process(Order::Freeze)]));
+        self.strike(cast.witness, random.pick(&[crash, crash, crash, Fault::Isolation]));
+        if random.per_mille(300) {
+            self.strike(cast.other, crash);
+        }
+        let longest = random.pick(&[500, 500, 12_000]);
+        rest(random, longest).await;
+    }
+}
