@@ -88,6 +88,11 @@ impl Load {
         self.has_wal || (self.write_path == WritePath::Fast && self.groups > 0.0)
     }
 
+    /// Early acknowledgements need a second node.
+    fn uses_witness(&self) -> bool {
+        self.has_early_acks && self.nodes > 1.0
+    }
+
     /// The bytes per second that merges copy. A second merge is rare, and is left out.
     fn merged(&self) -> f64 {
         if JOB_BYTES / self.partitions <= MAX_MERGED_PART_BYTES { self.bytes_per_second } else { 0.0 }
@@ -97,7 +102,7 @@ impl Load {
     fn wanted_writes(&self) -> f64 {
         match self.transactions_per_second {
             None => self.bytes_per_second / self.request_bytes,
-            Some(commits) if self.has_early_acks => commits + self.bytes_per_second / LINGER_BYTES,
+            Some(commits) if self.uses_witness() => commits + self.bytes_per_second / LINGER_BYTES,
             Some(commits) => commits * WRITES_PER_TRANSACTION + self.bytes_per_second / WINDOW_BYTES,
         }
     }
@@ -210,6 +215,25 @@ mod tests {
         };
         assert_eq!([puts(8.0, false), puts(8.0, true)], [24.0, 8.0]);
         assert_eq!([puts(1000.0, false), puts(1000.0, true)], [30.0, 30.0]);
+    }
+
+    #[test]
+    fn early_acknowledgements_send_each_byte_to_a_witness_in_another_zone() {
+        let megabytes = |has_early_acks, zones| {
+            let pipelines = Load {
+                producers_wait: true,
+                transactions_per_second: Some(10.0),
+                request_bytes: 16_384.0,
+                ..load(10.0, 3.0)
+            };
+            let rows = Load { has_early_acks, zones, ..pipelines }.traffic();
+            let row = rows.iter().find(|row| row.purpose == "log, sent to the witness");
+            row.map(|row| (row.bytes_per_second / 1e6).round())
+        };
+        assert_eq!(
+            [megabytes(true, 3.0), megabytes(true, 1.0), megabytes(false, 3.0)],
+            [Some(10.0), None, None]
+        );
     }
 
     #[test]

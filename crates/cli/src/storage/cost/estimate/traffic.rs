@@ -19,6 +19,11 @@ const ENTRY_BYTES: f64 = 100.0;
 const NEWS_BYTES: f64 = 260.0;
 /// A replica's health reports, each with a handshake, and its requests for jobs and numbers.
 const IDLE_BYTES_PER_SECOND: f64 = 2000.0;
+/// A shipment to the witness and its confirmation, without the records.
+const SHIPMENT_BYTES: f64 = 180.0;
+/// The steps of a small transaction that wait for the witness in turn, and the bytes of its records besides batches.
+const SHIPMENTS_PER_TRANSACTION: f64 = 3.0;
+const TRANSACTION_BYTES: f64 = 300.0;
 /// About one slot for each commit of the database.
 const WAL_SLOTS_PER_SECOND: f64 = 1000.0;
 
@@ -42,9 +47,18 @@ impl Load {
         let headers = batches * ENTRY_BYTES + slots * GROUP_HEADER as f64;
         let pushed = logged * reading_zones + headers * remote_replicas;
         let jobs = batches * JOB_ENTRY_BYTES * remote_replicas / (self.nodes - 1.0).max(1.0);
+        // The leader prefers a witness in another zone.
+        let witnessed = match self.transactions_per_second {
+            Some(commits) if self.uses_witness() && remote > 0.0 => {
+                let shipments = requests + commits * (SHIPMENTS_PER_TRANSACTION - 1.0);
+                logged + batches * ENTRY_BYTES + commits * TRANSACTION_BYTES + shipments * SHIPMENT_BYTES
+            }
+            _ => 0.0,
+        };
         let rows = [
             ("producers' requests to the leader", remote * forwarded),
             ("log, sent to replicas", if self.is_pushed() { pushed } else { 0.0 }),
+            ("log, sent to the witness", witnessed),
             ("coordination", remote_replicas * (slots * NEWS_BYTES + IDLE_BYTES_PER_SECOND) + jobs),
             ("log, sent to the WAL", if self.has_wal { remote * (logged + headers) } else { 0.0 }),
         ];
