@@ -25,7 +25,7 @@ enum Chore {
     PublicItems(public_items::Options),
     /// Run the tests that name rules or bug reports, print which shows what, and write docs/evidence/rules.md.
     Rules(rules::Options),
-    /// Measure Ottla next to Apache Kafka and next to sinks; --list shows the scenarios.
+    /// Measure Ottla next to Apache Kafka; --list shows the scenarios.
     Bench(ottla_benchmarks::Options),
     /// Count the instructions of the hot paths and compare them with the committed list.
     Count(ottla_benchmarks::count::Options),

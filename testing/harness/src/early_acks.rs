@@ -1,38 +1,34 @@
-//! `cargo xtask early-acks`: stock clients run exactly-once pipelines while the leader is killed with acknowledged
-//! steps in its memory. e2e/early-acks/README.md describes the check.
+//! `cargo xtask early-acks`: stock clients run exactly-once pipelines while nodes are killed with acknowledged steps in
+//! their memory. e2e/workload/README.md describes the check.
 
-mod feeder;
-mod pipeline;
-mod topics;
-
-use crate::e2e::clients;
 use crate::launch::postgres::Pair;
-use crate::launch::{Storage, cluster, ottla};
+use crate::launch::{Node, Storage, cluster, ottla};
 use crate::takeovers::deployment::{Delays, Deployment};
+use crate::workload::{self, Activity, Load, Setback, Workload};
 use crate::{false_alarms, process};
-use feeder::Feeder;
-use pipeline::Pipeline;
-use std::ops::Range;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 const STORE_DELAY: Duration = Duration::from_millis(50);
-/// The longest time for a client to continue.
+const ACTIVITIES: &[Activity] = &[Activity::Produce, Activity::Pipeline];
+const LOAD: Load = Load { workers: 1, record_bytes: 10, pause: Duration::from_millis(200) };
+/// The longest time for the leader to name a witness, and for a client to get an acknowledgement.
 const LIMIT: Duration = Duration::from_secs(120);
 /// Less than a consumer's session timeout, which no pipeline should have to wait for.
 const MAX_PAUSE: Duration = Duration::from_secs(35);
-/// The check fails if it needs more kills than this for each one that loses a step.
-const MAX_KILLS_PER_LOSS: usize = 6;
+/// The check fails if it needs more kills than this for each one that hits an early acknowledgement.
+const MAX_KILLS_PER_HIT: usize = 6;
+const MIN_OUTAGES: usize = 3;
 
 /// What to run.
 #[derive(clap::Args)]
 pub struct Options {
     /// Where the log is.
     log: LogStore,
-    /// How many kills must lose an acknowledged record.
+    /// After how many kills the next leader must recover records from the witness. On a disk, every kill counts.
     #[arg(long, default_value_t = 20)]
     kills: usize,
-    /// The clients of e2e/early-acks/clients.toml that run side by side.
+    /// The clients of e2e/workload/clients.toml that run side by side.
     #[arg(long, value_delimiter = ',', default_value = "java,streams,librdkafka,franz-go")]
     clients: Vec<String>,
 }
@@ -49,32 +45,20 @@ enum LogStore {
 
 /// The fields are dropped in their order.
 struct Run {
-    pipelines: Vec<Pipeline>,
+    workloads: Vec<Workload>,
     deployment: Deployment,
     _database: Option<Pair>,
-    /// For each kill: from a time at which all pipelines worked, until the end of the process.
-    kills: Vec<Range<Instant>>,
 }
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let mut run = Run::start(options)?;
-    let feeder = Feeder::start(run.deployment.nodes.iter().map(|node| node.address()).collect());
-    let outcome = run.restart_cleanly().and_then(|()| run.kill_until_losses(options.kills));
-    let input = feeder.stop();
-    let outcome = outcome.and(input).and_then(|input| {
-        run.pipelines.iter_mut().try_for_each(|pipeline| pipeline.verify(&input, &run.deployment.nodes))?;
-        println!("{} records are exact in each pipeline", input.len());
-        let alarms = false_alarms::find(&run.deployment.folder)?;
-        alarms.first().map_or(Ok(()), |alarm| Err(format!("the doctor blames an application: {alarm}")))
-    });
-    outcome.map_err(|why| format!("{why}; see {}", run.deployment.folder.display()))
+    run.check(options.kills).map_err(|why| format!("{why}; see {}", run.deployment.folder.display()))
 }
 
 impl Run {
     fn start(options: &Options) -> Result<Run, String> {
         ottla::build()?;
-        let clients = clients::load_from("e2e/early-acks", &options.clients)?;
-        clients.iter().try_for_each(clients::Client::prepare)?;
+        let clients = workload::prepare_clients(&options.clients)?;
         let name = format!("early-acks-{:?}-{}", options.log, options.clients.join("-")).to_lowercase();
         let mut deployment = Deployment::new(&name, Delays { request: STORE_DELAY, ..Delays::default() })?;
         let database = (options.log == LogStore::Wal).then(|| Pair::start(&deployment.folder)).transpose()?;
@@ -90,86 +74,188 @@ impl Run {
         }
         deployment.start_all()?;
         let bootstrap = cluster::bootstrap(&deployment.nodes);
-        topics::create(&bootstrap, options.clients.iter().map(String::as_str).chain([topics::INPUT]))?;
-        let pipelines = clients.iter().map(|client| Pipeline::start(client, &bootstrap, &deployment.folder));
-        let pipelines = pipelines.collect::<Result<_, _>>()?;
-        Ok(Run { pipelines, deployment, _database: database, kills: Vec::new() })
+        let mut workloads = Vec::new();
+        for client in clients {
+            let mut workload =
+                Workload::create(&client.name, ACTIVITIES, &bootstrap, &[], &deployment.folder)?;
+            let mut command = client.command()?;
+            command.env("WORKLOAD_OUTAGES", "1");
+            workload.start(command, LOAD, &deployment.folder)?;
+            workloads.push(workload);
+        }
+        Ok(Run { workloads, deployment, _database: database })
     }
 
-    fn leader(&self) -> Result<usize, String> {
-        if self.deployment.nodes.len() == 1 { Ok(0) } else { self.deployment.leader() }
+    fn check(&mut self, kills: usize) -> Result<(), String> {
+        self.await_commits()?;
+        self.restart_each_node()?;
+        self.kill_leaders(kills)?;
+        self.workloads.iter_mut().try_for_each(Workload::verify_acknowledged_copies)?;
+        println!("no commit was refused, and the log has every acknowledged record");
+        if self.is_cluster() {
+            self.cause_outages()?;
+        }
+        self.workloads.iter_mut().try_for_each(Workload::stop_producing)?;
+        let records: usize = self.workloads.iter().map(Workload::verify).sum::<Result<_, _>>()?;
+        println!("{records} records are exact");
+        let alarms = false_alarms::find(&self.deployment.folder)?;
+        alarms.first().map_or(Ok(()), |alarm| Err(format!("the doctor blames an application: {alarm}")))
     }
 
-    /// Returns when each pipeline has a permit again. Its first commit may be a retry from before a kill.
+    /// Stops every node cleanly. In a cluster it then kills both replicas in turn, of which one is the witness.
+    fn restart_each_node(&mut self) -> Result<(), String> {
+        for distance in [0, 1, 2, 0] {
+            self.await_early_acks()?;
+            self.restart(distance, Node::stop, "a clean stop")?;
+        }
+        for distance in 1..self.deployment.nodes.len() {
+            self.aim_at(distance)?;
+            self.restart(distance, Node::kill, "the crash of a replica")?;
+        }
+        println!("a rolling restart fails no transaction");
+        Ok(())
+    }
+
+    /// The kills that count follow an acknowledgement of each client in turn. A few others come at any moment.
+    fn kill_leaders(&mut self, wanted: usize) -> Result<(), String> {
+        let mut pauses = Vec::new();
+        let mut hits = 0;
+        while hits < wanted {
+            if pauses.len() == MAX_KILLS_PER_HIT * wanted {
+                return Err(format!("only {hits} of {} kills have needed the witness", pauses.len()));
+            }
+            self.aim_at(hits)?;
+            if fastrand::u8(..8) == 0 {
+                sleep(LOAD.pause.mul_f64(fastrand::f64()));
+            }
+            pauses.push(self.restart(0, Node::kill, "the crash of the leader")?);
+            if !self.is_cluster() || self.leader_metric("ottla_witness_recovered_records_total")? > 0.0 {
+                hits += 1;
+            }
+        }
+        pauses.sort();
+        if let Some(longest) = pauses.last() {
+            let median = pauses[pauses.len() / 2];
+            println!(
+                "{hits} of {} kills count; median pause {median:.1?}, longest {longest:.1?}",
+                pauses.len()
+            );
+        }
+        Ok(())
+    }
+
+    /// Kills all nodes together: once after an acknowledgement of each client, and until a transaction has failed.
+    fn cause_outages(&mut self) -> Result<(), String> {
+        let wanted = MIN_OUTAGES.max(self.workloads.len());
+        for round in 1..=MAX_KILLS_PER_HIT * wanted {
+            self.aim_at(round)?;
+            let nodes = &mut self.deployment.nodes;
+            // Otherwise the witness could begin to take over before its own end.
+            nodes.iter().filter_map(Node::process).for_each(process::Guard::pause);
+            nodes.iter_mut().for_each(Node::kill);
+            nodes.iter_mut().try_for_each(|node| node.spawn().map(drop))?;
+            (0..nodes.len()).try_for_each(|index| self.deployment.await_ready(index))?;
+            self.await_recovery("the crash of all nodes", is_allowed_in_outage)?;
+            if round >= wanted && self.workloads.iter().any(|one| !one.journal.setbacks().is_empty()) {
+                println!("all nodes have crashed together {round} times");
+                for workload in &self.workloads {
+                    println!("  {}: {:?}", workload.name, workload.journal.setbacks());
+                }
+                return Ok(());
+            }
+        }
+        Err("no crash of all nodes has failed a transaction, so none has hit an early acknowledgement"
+            .to_owned())
+    }
+
+    /// Ends and starts the node that comes `distance` places after the leader, which no client may notice as an error.
+    /// Returns the pause of the clients.
+    fn restart(&mut self, distance: usize, end: fn(&mut Node), fault: &str) -> Result<Duration, String> {
+        let index = (self.leader()? + distance) % self.deployment.nodes.len();
+        end(&mut self.deployment.nodes[index]);
+        self.deployment.start(index)?;
+        self.await_recovery(fault, |_, _| false)
+    }
+
+    /// Returns the time until all clients work again.
+    fn await_recovery(
+        &mut self,
+        fault: &str,
+        is_allowed: fn(&str, &Setback) -> bool,
+    ) -> Result<Duration, String> {
+        let begun = Instant::now();
+        self.await_commits().map_err(|why| format!("after {fault}: {why}"))?;
+        for Workload { name, journal, .. } in &self.workloads {
+            if let Some(setback) = journal.setbacks().iter().find(|setback| !is_allowed(name, setback)) {
+                return Err(format!("{fault} has failed a transaction of {name}: {setback:?}"));
+            }
+        }
+        match begun.elapsed() {
+            pause if pause > MAX_PAUSE => Err(format!("a client has paused for {pause:.0?} after {fault}")),
+            pause => Ok(pause),
+        }
+    }
+
+    /// Waits twice, because the first commit may be a retry from before a fault.
     fn await_commits(&mut self) -> Result<(), String> {
-        let since = Instant::now();
-        self.pipelines.iter_mut().try_for_each(|pipeline| {
-            process::wait_until(LIMIT, &format!("{} commits", pipeline.name), || {
-                pipeline.has_committed(2, since)
+        for _ in 0..2 {
+            let since = Instant::now();
+            self.workloads.iter_mut().try_for_each(|workload| workload.await_work(since))?;
+        }
+        Ok(())
+    }
+
+    /// Returns directly after an acknowledgement inside a transaction of the client whose turn it is.
+    fn aim_at(&self, turn: usize) -> Result<(), String> {
+        self.await_early_acks()?;
+        sleep(LOAD.pause.mul_f64(fastrand::f64()));
+        let Workload { name, journal, .. } = &self.workloads[turn % self.workloads.len()];
+        if journal.await_acknowledged_copy(LIMIT) { Ok(()) } else { Err(format!("{name} writes nothing")) }
+    }
+
+    /// Waits until the leader has a witness, and acknowledges early to every client. A single broker must never do so.
+    fn await_early_acks(&self) -> Result<(), String> {
+        if !self.is_cluster() {
+            let count = self.leader_metric("ottla_early_acks_total")?;
+            return if count > 0.0 {
+                Err(format!("a single broker has acknowledged {count} steps early"))
+            } else {
+                Ok(())
+            };
+        }
+        process::wait_until(LIMIT, "the leader has a witness, and acknowledges early", || {
+            Ok(self.leader_metric("ottla_early_ack_witness")? >= 0.0
+                && self.leader_metric("ottla_early_acks_total")? > 0.0)
+        })?;
+        self.workloads.iter().try_for_each(|workload| {
+            let series = format!("ottla_early_ack_producer{{transactional_id=\"{}", workload.pipeline_id());
+            process::wait_until(LIMIT, &format!("{} gets early acknowledgements", workload.name), || {
+                Ok(self.deployment.metrics_page(self.leader()?)?.contains(&series))
             })
         })
     }
 
-    /// A clean stop of any node and the crash of a replica must abort nothing.
-    fn restart_cleanly(&mut self) -> Result<(), String> {
-        self.await_commits()?;
-        let count = self.deployment.nodes.len();
-        for step in [0, 1, 2, 0] {
-            let index = (self.leader()? + step) % count;
-            if step == 2 && count > 1 {
-                self.deployment.nodes[index].kill();
-            } else {
-                self.deployment.nodes[index].stop();
-            }
-            self.deployment.start(index)?;
-            self.await_commits()?;
-        }
-        match self.pipelines.iter().find(|pipeline| pipeline.refusals() > 0) {
-            Some(pipeline) => {
-                Err(format!("a rolling restart has aborted a transaction of {}", pipeline.name))
-            }
-            None => {
-                println!("a rolling restart aborts no transaction");
-                Ok(())
-            }
-        }
+    fn leader_metric(&self, name: &str) -> Result<f64, String> {
+        let page = self.deployment.metrics_page(self.leader()?)?;
+        let value = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok());
+        value.ok_or_else(|| format!("the leader has no metric {name}"))
     }
 
-    fn kill_until_losses(&mut self, wanted: usize) -> Result<(), String> {
-        let mut missing = wanted;
-        while self.kills.len() < MAX_KILLS_PER_LOSS * wanted {
-            (0..missing).try_for_each(|_| self.kill_leader())?;
-            let losses = self.pipelines.iter().map(|pipeline| pipeline.losses(&self.kills));
-            let losses = losses.collect::<Result<Vec<_>, _>>()?;
-            let lossy =
-                (0..self.kills.len()).filter(|kill| losses.iter().any(|of_one| of_one[*kill])).count();
-            let spared = losses.iter().filter(|of_one| !of_one.contains(&true)).count();
-            missing = wanted.saturating_sub(lossy).max(spared);
-            if missing == 0 {
-                println!("{lossy} of {} kills have lost acknowledged records", self.kills.len());
-                self.pipelines.iter().zip(&losses).for_each(|(one, losses)| one.report(&self.kills, losses));
-                return Ok(());
-            }
-        }
-        Err(format!("{} kills have not lost enough acknowledged records of every client", self.kills.len()))
+    fn leader(&self) -> Result<usize, String> {
+        if self.is_cluster() { self.deployment.leader() } else { Ok(0) }
     }
 
-    /// Most kills directly follow an acknowledgement, and the others come at any moment.
-    fn kill_leader(&mut self) -> Result<(), String> {
-        let begun = Instant::now();
-        let leader = self.leader()?;
-        sleep(Duration::from_millis(fastrand::u64(..200)));
-        if fastrand::u8(..8) > 0 {
-            self.pipelines[self.kills.len() % self.pipelines.len()].await_acknowledgement()?;
-        }
-        self.deployment.nodes[leader].kill();
-        self.kills.push(begun..Instant::now());
-        self.deployment.start(leader)?;
-        let restarted = Instant::now();
-        self.await_commits()?;
-        match restarted.elapsed() {
-            pause if pause > MAX_PAUSE => Err(format!("a pipeline has paused for {pause:.0?} after a kill")),
-            _ => Ok(()),
-        }
+    fn is_cluster(&self) -> bool {
+        self.deployment.nodes.len() > 1
+    }
+}
+
+/// Whether a client may get this error when the leader and its witness crash together.
+fn is_allowed_in_outage(client: &str, setback: &Setback) -> bool {
+    match setback {
+        Setback::Refused(error) if client == "java" => error == "TransactionAbortableException",
+        Setback::Refused(error) if client.starts_with("java-") => error == "InvalidPidMappingException",
+        Setback::Refused(_) => true,
+        Setback::Fatal(error) => client.starts_with("librdkafka") && error.ends_with("_FENCED"),
     }
 }

@@ -1,21 +1,19 @@
-//! `cargo xtask failover`: stock clients at their default settings work while nodes fail. e2e/failover/README.md
+//! `cargo xtask failover`: stock clients at their default settings work while nodes fail. e2e/workload/README.md
 //! describes the activities, the faults and the limits.
 
 mod faults;
 mod http;
-mod progress;
 
-use crate::e2e::clients::{self, Client};
+use crate::e2e::clients::Client;
 use crate::launch::cluster::{Cluster, bootstrap};
 use crate::launch::{Node, Program, kafka, ottla};
-use crate::program::Running;
+use crate::workload::{self, Activity, Load, Topics, Workload};
 use crate::{files, process};
 use clap::ValueEnum;
 use faults::Fault;
-use progress::{PARTITIONS, Pauses, Progress};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
-use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -23,28 +21,56 @@ use std::time::{Duration, Instant};
 const MAX_PAUSE: Duration = Duration::from_secs(15);
 /// The activities repeat once per second, so two pauses that differ by less are equally long.
 const RESOLUTION: Duration = Duration::from_secs(1);
+/// The pause of an activity that has not resumed.
+const NEVER: Duration = Duration::MAX;
+/// An activity that has been silent for this long at the end of the watch has not resumed.
+const MAX_FINAL_SILENCE: Duration = Duration::from_secs(15);
 const WARM_UP_LIMIT: Duration = Duration::from_secs(240);
 /// How long the quiet topic has no records, both before and after the fault.
 const QUIET_TIME: Duration = Duration::from_secs(15);
 /// How long the clients are watched after the fault. It is longer than the default session timeout of 45 s.
 const WATCH_TIME: Duration = Duration::from_secs(75);
 
+const CLIENTS: [&str; 11] = [
+    "java",
+    "java-old",
+    "librdkafka",
+    "librdkafka-old",
+    "kafka-python",
+    "kafka-python-old",
+    "franz-go",
+    "franz-go-old",
+    "sarama",
+    "sarama-old",
+    "kafkajs",
+];
+const ACTIVITIES: &[Activity] =
+    &[Activity::Produce, Activity::Consume, Activity::Quiet, Activity::Transaction, Activity::Admin];
+const LOAD: Load = Load { workers: 0, record_bytes: 10, pause: RESOLUTION };
+const QUIET_TOPIC: &str = "quiet";
+/// The value of the quiet topic's records before the fault.
+const EARLY_VALUE: i64 = 0;
+/// Their value after the fault.
+const LATE_VALUE: i64 = 1;
+const REPLICATION: &str = "--replication-factor=3";
+
 /// What to run.
 #[derive(clap::Args)]
 pub struct Options {
     /// The faults [default: all]
     faults: Vec<Fault>,
-    /// Only this client of e2e/failover/clients.toml; may be given more than once.
-    #[arg(long = "client", value_name = "NAME")]
+    /// Only this client of e2e/workload/clients.toml; may be given more than once.
+    #[arg(long = "client", value_name = "NAME", default_values = CLIENTS)]
     clients: Vec<String>,
 }
 
+/// The longest pause of each activity, in any partition.
+type Pauses = BTreeMap<&'static str, Duration>;
 /// The pauses of each client, by its title.
 type Outcome = BTreeMap<String, Pauses>;
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
-    let clients = clients::load_from("e2e/failover", &options.clients)?;
-    clients.iter().try_for_each(Client::prepare)?;
+    let clients = workload::prepare_clients(&options.clients)?;
     let program = Program::Ottla(ottla::build()?);
     let faults = if options.faults.is_empty() { Fault::value_variants() } else { &options.faults };
     let mut failures = Vec::new();
@@ -92,7 +118,7 @@ fn slower(on_ottla: &Outcome, on_kafka: &Outcome) -> Vec<String> {
 }
 
 fn seconds(pause: Duration) -> String {
-    if pause == progress::NEVER { "never".to_owned() } else { format!("{:.0} s", pause.as_secs_f64()) }
+    if pause == NEVER { "never".to_owned() } else { format!("{:.0} s", pause.as_secs_f64()) }
 }
 
 fn print(title: &str, outcome: &Outcome) {
@@ -105,27 +131,23 @@ fn print(title: &str, outcome: &Outcome) {
 }
 
 fn observe(nodes: &mut [Node], fault: Fault, clients: &[&Client], folder: &Path) -> Result<Outcome, String> {
-    let topics = clients.iter().map(|client| client.name.as_str()).chain(["quiet", "output"]);
-    let mut create = command(nodes, &["topic", "create", "--replication-factor=3"]);
-    process::output(create.arg(format!("--partitions={PARTITIONS}")).args(topics), WARM_UP_LIMIT)?;
+    let create = |client: &&Client| {
+        Workload::create(&client.name, ACTIVITIES, &bootstrap(nodes), &[REPLICATION], folder)
+    };
+    let mut workloads = clients.iter().map(create).collect::<Result<Vec<_>, _>>()?;
+    topics(nodes).create(&[QUIET_TOPIC], &[REPLICATION])?;
     // Apache Kafka's brokers learn of a topic one after the other.
     for node in nodes.chunks(1) {
-        let is_known = || {
-            Ok(process::output(&mut command(node, &["topic", "describe", "quiet"]), WARM_UP_LIMIT).is_ok())
-        };
+        let is_known = || Ok(topics(node).exists(QUIET_TOPIC));
         process::wait_until(WARM_UP_LIMIT, "every node knows the topics", is_known)?;
     }
-    let mut running = Vec::new();
-    for client in clients {
-        let mut command = client.command()?;
-        let progress = Progress::default();
-        command.args([&bootstrap(nodes), &client.name]);
-        running.push((client, Running::start(command, folder, &client.name, progress.listener())?, progress));
+    let started = Instant::now();
+    for (workload, client) in workloads.iter_mut().zip(clients) {
+        workload.start(client.command()?, LOAD, folder)?;
     }
-    feed_quiet_topic(nodes, "early", folder)?;
-    for (client, _, progress) in &running {
-        let what = format!("{} works before the fault; see {}", client.title, folder.display());
-        process::wait_until(WARM_UP_LIMIT, &what, || Ok(progress.is_working()))?;
+    topics(nodes).feed(QUIET_TOPIC, EARLY_VALUE, folder)?;
+    for workload in &mut workloads {
+        workload.await_work(started).map_err(|why| format!("{why}; see {}", folder.display()))?;
     }
     fault.prepare(nodes)?;
     sleep(QUIET_TIME);
@@ -136,30 +158,26 @@ fn observe(nodes: &mut [Node], fault: Fault, clients: &[&Client], folder: &Path)
     sleep(QUIET_TIME.saturating_sub(begun.elapsed()));
     probe.finish()?;
     let fed = Instant::now();
-    feed_quiet_topic(nodes, "late", folder)?;
+    topics(nodes).feed(QUIET_TOPIC, LATE_VALUE, folder)?;
     sleep(WATCH_TIME.saturating_sub(begun.elapsed()));
     nodes.iter_mut().try_for_each(Node::check)?;
-    let pauses = |(client, _, progress): &(&&Client, Running, Progress)| {
-        (client.title.clone(), progress.pauses(begun..Instant::now(), fed))
+    let watch = begun..Instant::now();
+    let titles = clients.iter().map(|client| client.title.clone());
+    Ok(titles.zip(workloads.iter().map(|workload| pauses(workload, &watch, fed))).collect())
+}
+
+/// `fed` is the time at which the quiet topic was given its late records.
+fn pauses(workload: &Workload, watch: &Range<Instant>, fed: Instant) -> Pauses {
+    let journal = &workload.journal;
+    let pause = |activity| match activity {
+        Activity::Quiet => journal.has_reported(activity, LATE_VALUE).map_or(NEVER, |time| time - fed),
+        _ if journal.has_succeeded(activity, watch.end - MAX_FINAL_SILENCE).is_none() => NEVER,
+        _ => journal.longest_pause(activity, watch),
     };
-    Ok(running.iter().map(pauses).collect())
+    workload.activities().into_iter().map(|activity| (activity.name(), pause(activity))).collect()
 }
 
-fn command(nodes: &[Node], words: &[&str]) -> Command {
-    let mut command = Command::new(ottla::binary());
-    command.args(words).args(["-b", &bootstrap(nodes)]);
-    command
-}
-
-/// Writes one record to each partition.
-fn feed_quiet_topic(nodes: &[Node], value: &str, folder: &Path) -> Result<(), String> {
-    let file = folder.join("quiet.txt");
-    files::write(&file, value)?;
-    for partition in 0..PARTITIONS {
-        let mut produce = command(nodes, &["produce", "quiet", &format!("--partition={partition}")]);
-        // Apache Kafka's nodes can take longer to restart than the command waits by default.
-        produce.arg(format!("--timeout={}", WARM_UP_LIMIT.as_secs()));
-        process::output(produce.arg("--file").arg(&file), WARM_UP_LIMIT)?;
-    }
-    Ok(())
+/// The topics, through those of the nodes that run.
+fn topics(nodes: &[Node]) -> Topics {
+    Topics { bootstrap: bootstrap(nodes) }
 }

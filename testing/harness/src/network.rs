@@ -1,5 +1,5 @@
 //! `cargo xtask network`: stock clients at their default settings work while one node of three is sick. Each case runs
-//! in network namespaces of its own. e2e/network/README.md describes the faults and the limits.
+//! in network namespaces of its own. e2e/workload/README.md describes the faults and the limits.
 
 mod case;
 mod clocks;
@@ -15,6 +15,7 @@ use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+const CLIENTS: [&str; 2] = ["java", "librdkafka"];
 const CASE_LIMIT: Duration = Duration::from_secs(900);
 /// Cases that began together would also start their new JVMs together, and slow each other down.
 const JOB_OFFSET: Duration = Duration::from_secs(30);
@@ -51,7 +52,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     machine::require(&["network-faults"])?;
     ottla::build()?;
     Store::install()?;
-    workload::prepare_clients(&[])?;
+    workload::prepare_clients(&CLIENTS)?;
 
     let faults = if options.faults.is_empty() { Fault::value_variants() } else { &options.faults };
     let logs = options.log.as_ref().map_or(LogStore::value_variants(), std::slice::from_ref);

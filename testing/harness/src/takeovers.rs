@@ -1,5 +1,5 @@
 //! `cargo xtask takeovers`: what a change of the leader and a restart cost, on three nodes and a store in memory.
-//! e2e/network/README.md describes the checks.
+//! e2e/workload/README.md describes the checks.
 
 mod age;
 pub(crate) mod deployment;

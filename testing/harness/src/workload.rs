@@ -1,34 +1,73 @@
-//! A stock client that produces, consumes and runs an exactly-once pipeline, as e2e/network/README.md describes. It
-//! reports the pauses of these activities, and whether their results are exact.
+//! The stock client that works while `failover`, `network`, `takeovers` and `early-acks` cause faults, as
+//! e2e/workload/README.md describes. Its journal has the pauses of its activities, and it verifies their results.
 
 mod journal;
+mod topics;
+
+pub(crate) use journal::Setback;
+pub(crate) use topics::Topics;
 
 use crate::e2e::clients::{self, Client};
-use crate::launch::ottla;
+use crate::process;
 use crate::program::Running;
-use crate::{files, process};
 use journal::Journal;
-use std::ops::Range;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-pub(crate) const ACTIVITIES: [&str; 3] = ["produce", "consume", "pipeline"];
 const PARTITIONS: usize = 3;
-/// The value of the record that each input partition has before the client starts.
+/// The value of the record that each input partition of a pipeline has before the client starts.
 const FIRST_VALUE: i64 = -1;
 /// The longest time for a command, and for a client to start or to catch up.
-const LIMIT: Duration = Duration::from_secs(180);
+const LIMIT: Duration = Duration::from_secs(240);
 
-/// Installs and builds the clients with these names; all if there are none.
-pub(crate) fn prepare_clients(names: &[String]) -> Result<Vec<Client>, String> {
+/// Installs and builds the clients with these names.
+pub(crate) fn prepare_clients(names: &[impl ToString]) -> Result<Vec<Client>, String> {
     let clients = load_clients(names)?;
     clients.iter().try_for_each(Client::prepare)?;
     Ok(clients)
 }
 
-pub(crate) fn load_clients(names: &[String]) -> Result<Vec<Client>, String> {
-    clients::load_from("e2e/network", names)
+pub(crate) fn load_clients(names: &[impl ToString]) -> Result<Vec<Client>, String> {
+    clients::load_from("e2e/workload", &Vec::from_iter(names.iter().map(ToString::to_string)))
+}
+
+/// Something that a client does repeatedly, next to its other activities.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Activity {
+    Produce,
+    Consume,
+    /// Reads the topic `quiet`, which the check creates and feeds.
+    Quiet,
+    /// Commits transactions that have no input.
+    Transaction,
+    /// Copies the input to the output exactly once.
+    Pipeline,
+    Admin,
+}
+
+impl Activity {
+    const ALL: [Activity; 6] =
+        [Self::Produce, Self::Consume, Self::Quiet, Self::Transaction, Self::Pipeline, Self::Admin];
+    /// The activities whose results [`Workload::verify`] checks.
+    pub(crate) const VERIFIABLE: &[Activity] = &[Self::Produce, Self::Consume, Self::Pipeline];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Produce => "produce",
+            Self::Consume => "consume",
+            Self::Quiet => "quiet",
+            Self::Transaction => "transaction",
+            Self::Pipeline => "pipeline",
+            Self::Admin => "admin",
+        }
+    }
+
+    /// In how many partitions it reports its successes separately.
+    fn partitions(self) -> usize {
+        if matches!(self, Self::Transaction | Self::Admin) { 1 } else { PARTITIONS }
+    }
 }
 
 /// How much a client does.
@@ -36,15 +75,16 @@ pub(crate) fn load_clients(names: &[String]) -> Result<Vec<Client>, String> {
 pub(crate) struct Load {
     pub(crate) workers: usize,
     pub(crate) record_bytes: usize,
-    /// The pause between two records of a partition.
+    /// The average pause between two records of a partition.
     pub(crate) pause: Duration,
 }
 
 /// The topics of one client, and its process once it is started.
 pub(crate) struct Workload {
     pub(crate) name: String,
-    bootstrap: String,
-    journal: Journal,
+    pub(crate) journal: Journal,
+    activities: &'static [Activity],
+    topics: Topics,
     running: Option<Running>,
 }
 
@@ -52,67 +92,89 @@ impl Workload {
     /// Creates the topics. `flags` are further ones of `ottla topic create`.
     pub(crate) fn create(
         name: &str,
+        activities: &'static [Activity],
         bootstrap: &str,
         flags: &[&str],
         folder: &Path,
     ) -> Result<Workload, String> {
+        let topics = Topics { bootstrap: bootstrap.to_owned() };
         let workload = Workload {
             name: name.to_owned(),
-            bootstrap: bootstrap.to_owned(),
             journal: Journal::default(),
+            activities,
+            topics,
             running: None,
         };
-        let topics = ["input", "output"].map(|role| workload.topic(role));
-        let mut create = workload.ottla(&["topic", "create", &format!("--partitions={PARTITIONS}")]);
-        process::output(create.args(flags).args(&topics), LIMIT)?;
-        let file = folder.join("first-record.txt");
-        files::write(&file, FIRST_VALUE.to_string())?;
-        for partition in 0..PARTITIONS {
-            let mut produce = workload.ottla(&["produce", &topics[0], &format!("--partition={partition}")]);
-            process::output(produce.arg("--file").arg(&file), LIMIT)?;
+        workload.topics.create(&[&workload.input(), &workload.output()], flags)?;
+        if activities.contains(&Activity::Pipeline) {
+            workload.topics.feed(&workload.input(), FIRST_VALUE, folder)?;
         }
         Ok(workload)
     }
 
     /// `program` is the client's command without arguments.
     pub(crate) fn start(&mut self, mut program: Command, load: Load, folder: &Path) -> Result<(), String> {
-        program.args([&self.bootstrap, &self.name]);
+        let activities = Vec::from_iter(self.activities().into_iter().map(Activity::name));
+        program.args([&self.topics.bootstrap, &self.name, &activities.join(",")]);
         program.args([
             load.workers.to_string(),
             load.record_bytes.to_string(),
             load.pause.as_millis().to_string(),
         ]);
+        program.env("WORKLOAD_STATE", folder.join("state"));
         self.running = Some(Running::start(program, folder, &self.name, self.journal.listener())?);
         Ok(())
     }
 
+    /// Leaves out transactions once the client has reported that its library has none.
+    pub(crate) fn activities(&self) -> Vec<Activity> {
+        let is_possible =
+            |activity: &Activity| *activity != Activity::Transaction || !self.journal.lacks_transactions();
+        self.activities.iter().copied().filter(is_possible).collect()
+    }
+
     /// When every activity had succeeded in every partition, counting only successes after `since`.
     pub(crate) fn has_worked(&self, since: Instant) -> Option<Instant> {
-        self.journal.has_worked(since)
+        self.activities().into_iter().try_fold(since, |latest, activity| {
+            Some(latest.max(self.journal.has_succeeded(activity, since)?))
+        })
     }
 
-    pub(crate) fn await_work(&self, since: Instant) -> Result<(), String> {
-        let what = format!("every activity of {} succeeds", self.name);
-        process::wait_until(LIMIT, &what, || Ok(self.has_worked(since).is_some()))
+    /// Fails at once if the program has ended, because nothing starts it again.
+    pub(crate) fn await_work(&mut self, since: Instant) -> Result<(), String> {
+        process::wait_until(LIMIT, &format!("every activity of {} succeeds", self.name), || {
+            if self.running()?.has_ended()? {
+                return Err(format!("{} has ended", self.name));
+            }
+            Ok(self.has_worked(since).is_some())
+        })
     }
 
-    /// The longest time without a success of an activity, in any partition.
-    pub(crate) fn longest_pause(&self, activity: &str, watch: &Range<Instant>) -> Duration {
-        self.journal.longest_pause(activity, watch)
+    /// The pipeline's group. Its transactional ids begin with the same text.
+    pub(crate) fn pipeline_id(&self) -> String {
+        format!("{}-pipeline", self.name)
     }
 
-    /// The longest time from a send to its acknowledgement, of the acknowledgements after `since`.
-    pub(crate) fn slowest_acknowledgement(&self, since: Instant) -> Duration {
-        self.journal.slowest_acknowledgement(since)
+    /// Fails if the log lacks an output record that was acknowledged to the pipeline. An aborted one is still there.
+    pub(crate) fn verify_acknowledged_copies(&mut self) -> Result<(), String> {
+        let acknowledged = self.journal.acknowledged_copies();
+        // An early acknowledgement precedes the write. A later commit means that the write is complete.
+        self.await_work(Instant::now())?;
+        let stored = self.topics.lines(&self.output(), "read_uncommitted")?;
+        let stored = BTreeSet::from_iter(stored.lines());
+        match acknowledged.iter().find(|copy| !stored.contains(copy.as_str())) {
+            Some(copy) => Err(format!("{} lacks the acknowledged record {copy:?}", self.output())),
+            None => Ok(()),
+        }
     }
 
     /// The producer sends no more records.
     pub(crate) fn stop_producing(&mut self) -> Result<(), String> {
-        self.running.as_mut().ok_or("the client does not run")?.say("stop")
+        self.running()?.say("stop")
     }
 
     /// Follows [`Workload::stop_producing`]. Fails unless the input has exactly the records that were acknowledged, the
-    /// consumer has seen them all, and the output is a copy of the input. Returns the number of records.
+    /// pipeline has copied them, and the consumer, if there is one, has seen them all. Returns the number of records.
     pub(crate) fn verify(&self) -> Result<usize, String> {
         let name = &self.name;
         process::wait_until(LIMIT, &format!("{name} flushes its records"), || {
@@ -121,51 +183,42 @@ impl Workload {
         if let Some(failure) = self.journal.first_failure() {
             return Err(format!("{name} could not deliver a record: {failure}"));
         }
-        // The numbers are sent in ascending order, but two nodes may acknowledge them in another one.
-        let in_order = |mut values: Vec<i64>| {
-            values.sort_unstable();
-            values.dedup();
-            values
-        };
-        let expected =
-            self.journal.values("produce").map(|values| in_order([vec![FIRST_VALUE], values].concat()));
-        compare(&format!("the input of {name}"), &self.read("input")?, &expected)?;
-
-        let count = |values: &[Vec<i64>]| values.iter().map(Vec::len).sum::<usize>();
-        let has_caught_up = || Ok(count(&self.read("output")?) >= count(&expected));
-        process::wait_until(LIMIT, &format!("the pipeline of {name} catches up"), has_caught_up)?;
-        compare(&format!("the output of {name}"), &self.read("output")?, &expected)?;
-
-        // A consumer outside transactions may see a record twice.
-        let has_seen_all = || Ok(self.journal.values("consume").map(in_order) == expected);
-        process::wait_until(LIMIT, &format!("the consumer of {name} sees every record"), has_seen_all)?;
-        Ok(count(&expected))
-    }
-
-    /// The committed values of each partition.
-    fn read(&self, role: &str) -> Result<[Vec<i64>; PARTITIONS], String> {
-        let mut consume = self.ottla(&["consume", &self.topic(role), "--exit-at-end", r"--format=%p %s\n"]);
-        let mut values: [Vec<i64>; PARTITIONS] = Default::default();
-        // The fillers make each transaction write to every node.
-        for line in process::output(&mut consume, LIMIT)?.lines().filter(|line| !line.ends_with(" filler")) {
-            let record = line.split_once(' ').and_then(|(partition, value)| {
-                Some((values.get_mut(partition.parse::<usize>().ok()?)?, value.parse().ok()?))
-            });
-            let (partition, value) =
-                record.ok_or_else(|| format!("{line:?} is no record of {}", self.name))?;
-            partition.push(value);
+        let mut expected = self.journal.values(Activity::Produce);
+        for values in &mut expected {
+            values.insert(0, FIRST_VALUE);
         }
-        Ok(values)
+        compare(&self.input(), &self.topics.numbers(&self.input())?, &expected)?;
+        self.verify_pipeline(&expected)?;
+        if self.activities.contains(&Activity::Consume) {
+            // A consumer outside transactions may see a record twice.
+            let has_seen_all = || Ok(self.journal.values(Activity::Consume) == expected);
+            process::wait_until(LIMIT, &format!("the consumer of {name} sees every record"), has_seen_all)?;
+        }
+        Ok(expected.iter().map(Vec::len).sum())
     }
 
-    fn topic(&self, role: &str) -> String {
-        format!("{}-{role}", self.name)
+    fn verify_pipeline(&self, input: &[Vec<i64>]) -> Result<(), String> {
+        let group = self.pipeline_id();
+        let ends = Vec::from_iter(input.iter().map(|values| values.len() as i64));
+        process::wait_until(LIMIT, &format!("{group} commits the offsets {ends:?}"), || {
+            Ok(self.topics.committed_offsets(&group).as_ref() == Some(&ends))
+        })?;
+        process::wait_until(LIMIT, &format!("{group} leaves no transaction open"), || {
+            Ok(self.topics.has_no_open_transaction(&self.output()))
+        })?;
+        compare(&self.output(), &self.topics.numbers(&self.output())?, input)
     }
 
-    fn ottla(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(ottla::binary());
-        command.args(words).args(["-b", &self.bootstrap]);
-        command
+    fn running(&mut self) -> Result<&mut Running, String> {
+        self.running.as_mut().ok_or_else(|| format!("{} does not run", self.name))
+    }
+
+    fn input(&self) -> String {
+        format!("{}-input", self.name)
+    }
+
+    fn output(&self) -> String {
+        format!("{}-output", self.name)
     }
 }
 

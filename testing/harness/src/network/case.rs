@@ -2,13 +2,13 @@
 
 use super::faults::{Fault, Promise};
 use super::topology::{Host, Topology};
-use super::{LogStore, case_name, clocks};
+use super::{CLIENTS, LogStore, case_name, clocks};
 use crate::e2e::clients::Client;
 use crate::launch::cluster::{self, Cluster};
 use crate::launch::postgres::Pair;
 use crate::launch::{Node, Program, ottla};
 use crate::rest::Endpoint;
-use crate::workload::{self, ACTIVITIES, Load, Workload};
+use crate::workload::{self, Activity, Load, Workload};
 use crate::{files, process};
 use std::path::PathBuf;
 use std::thread::sleep;
@@ -87,11 +87,12 @@ impl Case {
         }
         cluster.start()?;
 
-        let clients = workload::load_clients(&[])?;
+        let clients = workload::load_clients(&CLIENTS)?;
         let bootstrap = cluster::bootstrap(&cluster.nodes);
         let create = |suffix: &str| -> Result<Vec<Workload>, String> {
             let one = |client: &Client| {
-                Workload::create(&format!("{}{suffix}", client.name), &bootstrap, &[RETENTION], &folder)
+                let name = format!("{}{suffix}", client.name);
+                Workload::create(&name, Activity::VERIFIABLE, &bootstrap, &[RETENTION], &folder)
             };
             clients.iter().map(one).collect()
         };
@@ -112,7 +113,7 @@ impl Case {
         for (workload, client) in case.existing.iter_mut().zip(&case.clients) {
             workload.start(on_clients_host(client, &case.topology)?, load, &case.folder)?;
         }
-        case.existing.iter().try_for_each(|workload| workload.await_work(begun))?;
+        case.existing.iter_mut().try_for_each(|workload| workload.await_work(begun))?;
         Ok(case)
     }
 
@@ -136,9 +137,13 @@ impl Case {
         }
         let watch = begun..Instant::now();
         for (workload, client) in self.existing.iter().zip(&self.clients) {
-            let pauses = ACTIVITIES.map(|activity| (activity, workload.longest_pause(activity, &watch)));
-            let slowest = workload.slowest_acknowledgement(begun);
-            let cells = pauses.map(|(activity, pause)| format!("{activity} {:.1} s", pause.as_secs_f64()));
+            let pause =
+                |activity: Activity| (activity.name(), workload.journal.longest_pause(activity, &watch));
+            let pauses = Vec::from_iter(workload.activities().into_iter().map(pause));
+            let slowest = workload.journal.slowest_acknowledgement(begun);
+            let cells = Vec::from_iter(
+                pauses.iter().map(|(activity, pause)| format!("{activity} {:.1} s", pause.as_secs_f64())),
+            );
             println!("  {}: {}; slowest acknowledgement {slowest:.1?}", workload.name, cells.join(", "));
             let limit = self.max_pause(client);
             let too_long = pauses.iter().filter(|(_, pause)| *pause > limit);

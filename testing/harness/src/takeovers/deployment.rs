@@ -2,7 +2,7 @@
 
 use crate::launch::{Node, Program, cluster, ottla};
 use crate::rest::Endpoint;
-use crate::workload::{self, Load, Workload};
+use crate::workload::{self, Activity, Load, Workload};
 use crate::{files, process};
 use ottla_test_support::s3::{self, Store};
 use std::path::PathBuf;
@@ -76,10 +76,16 @@ impl Deployment {
         cluster::leader(&self.nodes).ok_or_else(|| "no node leads".to_owned())
     }
 
+    /// The node's page `/metrics`.
+    pub(crate) fn metrics_page(&self, index: usize) -> Result<String, String> {
+        Ok(self.endpoints[index].get("/metrics")?.as_str().unwrap_or_default().to_owned())
+    }
+
     /// Starts three transactional workers of librdkafka, and returns when they work.
     pub(crate) fn start_workers(&self, name: &str) -> Result<Workload, String> {
-        let clients = workload::load_clients(&["librdkafka".to_owned()])?;
-        let mut workload = Workload::create(name, &cluster::bootstrap(&self.nodes), &[], &self.folder)?;
+        let clients = workload::load_clients(&["librdkafka"])?;
+        let bootstrap = cluster::bootstrap(&self.nodes);
+        let mut workload = Workload::create(name, Activity::VERIFIABLE, &bootstrap, &[], &self.folder)?;
         let begun = Instant::now();
         workload.start(clients[0].command()?, LOAD, &self.folder)?;
         workload.await_work(begun).map(|()| workload)

@@ -12,7 +12,7 @@ const RESTARTS: usize = 8;
 const RESTART_INTERVAL: Duration = Duration::from_secs(13);
 
 pub(super) fn run(minutes: u64) -> Result<(), String> {
-    workload::prepare_clients(&["librdkafka".to_owned()])?;
+    workload::prepare_clients(&["librdkafka"])?;
     let mut cases = Vec::new();
     for request in STORE_DELAYS {
         let name = format!("restart-{}-ms", request.as_millis());
@@ -25,7 +25,7 @@ pub(super) fn run(minutes: u64) -> Result<(), String> {
 
     let mut slowest = Duration::ZERO;
     // Each case ends before the next one is measured.
-    for (delay, workers, mut deployment) in cases {
+    for (delay, mut workers, mut deployment) in cases {
         let mut times = Vec::new();
         for number in 0..RESTARTS {
             let replica = (deployment.leader()? + 1 + number % 2) % deployment.nodes.len();

@@ -1,7 +1,8 @@
 //! Ends the leader again and again under transactional workers of librdkafka at their default settings.
 
 use super::deployment::{Delays, Deployment};
-use crate::{process, workload};
+use crate::process;
+use crate::workload::{self, Activity};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -14,7 +15,7 @@ const RESTART_DELAY: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(3500);
 
 pub(super) fn run(count: usize) -> Result<(), String> {
-    workload::prepare_clients(&["librdkafka".to_owned()])?;
+    workload::prepare_clients(&["librdkafka"])?;
     let mut deployment = Deployment::new("stalls", Delays { request: STORE_DELAY, ..Delays::default() })?;
     deployment.start_all()?;
     let mut workers = deployment.start_workers("workers")?;
@@ -27,7 +28,8 @@ pub(super) fn run(count: usize) -> Result<(), String> {
         let ended = Instant::now();
         let has_continued = || Ok(workers.has_worked(ended).is_some());
         if process::wait_until(STALL_TIME, "the workers continue", has_continued).is_ok() {
-            longest = longest.max(workers.longest_pause("pipeline", &(begun..Instant::now())));
+            longest =
+                longest.max(workers.journal.longest_pause(Activity::Pipeline, &(begun..Instant::now())));
         } else {
             println!("takeover {number}: {} has stalled after {event}", workers.name);
             stalls += 1;

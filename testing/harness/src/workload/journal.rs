@@ -1,20 +1,28 @@
-//! What a client has reported, and when.
+//! What a client has reported, and when. e2e/workload/README.md lists the lines.
 
-use super::{ACTIVITIES, PARTITIONS};
+use super::{Activity, PARTITIONS};
+use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The lines of one client. Clones share them.
 #[derive(Clone, Default)]
-pub(super) struct Journal(Arc<Mutex<Lines>>);
+pub(crate) struct Journal {
+    lines: Arc<Mutex<Lines>>,
+    has_grown: Arc<Condvar>,
+}
 
 #[derive(Default)]
 struct Lines {
-    /// By the position in [`ACTIVITIES`], and by partition.
-    successes: [[Vec<Success>; PARTITIONS]; ACTIVITIES.len()],
+    /// By activity and partition. An activity without partitions uses the first one.
+    successes: BTreeMap<(Activity, usize), Vec<Success>>,
+    acknowledged_copies: Vec<String>,
+    setbacks: Vec<Setback>,
+    /// Records that the producer could not deliver, and lines without a meaning.
     failures: Vec<String>,
     has_flushed: bool,
+    lacks_transactions: bool,
 }
 
 struct Success {
@@ -23,50 +31,72 @@ struct Success {
     latency: Option<Duration>,
 }
 
+/// An error from which a worker of the pipeline has recovered, under the library's name for it.
+#[derive(Clone, Debug)]
+pub(crate) enum Setback {
+    /// The worker has repeated its transaction.
+    Refused(String),
+    /// The worker has needed a new producer.
+    Fatal(String),
+}
+
 impl Lines {
     fn add(&mut self, line: &str, time: Instant) {
-        if line == "flushed" {
-            self.has_flushed = true;
-        } else if self.add_success(line, time).is_none() {
-            self.failures.push(line.to_owned());
+        match line.split_once(' ').unwrap_or((line, "")) {
+            ("flushed", _) => self.has_flushed = true,
+            ("no-transactions", _) => self.lacks_transactions = true,
+            ("acked", copy) => self.acknowledged_copies.push(copy.to_owned()),
+            ("refused", error) => self.setbacks.push(Setback::Refused(error.to_owned())),
+            ("fatal", error) => self.setbacks.push(Setback::Fatal(error.to_owned())),
+            _ => match parse_success(line, time) {
+                Some((key, success)) => self.successes.entry(key).or_default().push(success),
+                None => self.failures.push(line.to_owned()),
+            },
         }
     }
 
-    fn add_success(&mut self, line: &str, time: Instant) -> Option<()> {
-        let mut words = line.split(' ');
-        let activity = index_of(words.next()?)?;
-        let partition: usize = words.next()?.parse().ok()?;
-        let value = words.next().and_then(|word| word.parse().ok());
-        let latency = words.next().and_then(|word| word.parse().ok()).map(Duration::from_millis);
-        self.successes[activity].get_mut(partition)?.push(Success { time, value, latency });
-        Some(())
-    }
-
-    fn of(&self, activity: &str) -> &[Vec<Success>; PARTITIONS] {
-        let Some(index) = index_of(activity) else { unreachable!("{activity} is no activity") };
-        &self.successes[index]
+    /// The successes of an activity in each of its partitions.
+    fn of(&self, activity: Activity) -> impl Iterator<Item = &[Success]> {
+        (0..activity.partitions())
+            .map(move |partition| self.successes.get(&(activity, partition)).map_or(&[][..], Vec::as_slice))
     }
 }
 
-fn index_of(activity: &str) -> Option<usize> {
-    ACTIVITIES.iter().position(|known| *known == activity)
+fn parse_success(line: &str, time: Instant) -> Option<((Activity, usize), Success)> {
+    let mut words = line.split(' ');
+    let name = words.next()?;
+    let activity = Activity::ALL.into_iter().find(|activity| activity.name() == name)?;
+    let partition = words.next().map_or(Ok(0), str::parse).ok().filter(|number| *number < PARTITIONS)?;
+    let value = words.next().and_then(|word| word.parse().ok());
+    let latency = words.next().and_then(|word| word.parse().ok()).map(Duration::from_millis);
+    Some(((activity, partition), Success { time, value, latency }))
 }
 
 impl Journal {
     pub(super) fn listener(&self) -> impl FnMut(&str) + Send + use<> {
         let journal = self.clone();
-        move |line| journal.lock().add(line, Instant::now())
+        move |line| {
+            journal.lock().add(line, Instant::now());
+            journal.has_grown.notify_all();
+        }
     }
 
-    pub(super) fn has_worked(&self, since: Instant) -> Option<Instant> {
-        let lines = self.lock();
-        lines.successes.iter().flatten().try_fold(since, |latest, successes| {
+    /// When the activity had succeeded in every partition, counting only successes after `since`.
+    pub(crate) fn has_succeeded(&self, activity: Activity, since: Instant) -> Option<Instant> {
+        self.lock().of(activity).try_fold(since, |latest, successes| {
             let first = successes.get(successes.partition_point(|success| success.time < since))?;
             Some(latest.max(first.time))
         })
     }
 
-    pub(super) fn longest_pause(&self, activity: &str, watch: &Range<Instant>) -> Duration {
+    /// When the activity had reported this value in every partition.
+    pub(crate) fn has_reported(&self, activity: Activity, value: i64) -> Option<Instant> {
+        let first = |successes: &[Success]| Some(successes.iter().find(|one| one.value == Some(value))?.time);
+        self.lock().of(activity).map(first).collect::<Option<Vec<_>>>()?.into_iter().max()
+    }
+
+    /// The longest time without a success of an activity, in any partition.
+    pub(crate) fn longest_pause(&self, activity: Activity, watch: &Range<Instant>) -> Duration {
         let mut longest = Duration::ZERO;
         for successes in self.lock().of(activity) {
             let times = successes.iter().map(|success| success.time).filter(|time| watch.contains(time));
@@ -79,21 +109,49 @@ impl Journal {
         longest
     }
 
-    pub(super) fn slowest_acknowledgement(&self, since: Instant) -> Duration {
+    /// The longest time from a send to its acknowledgement, of the producer's acknowledgements after `since`.
+    pub(crate) fn slowest_acknowledgement(&self, since: Instant) -> Duration {
         let lines = self.lock();
-        let recent = lines.of("produce").iter().flatten().filter(|success| success.time >= since);
+        let recent = lines.of(Activity::Produce).flatten().filter(|success| success.time >= since);
         recent.filter_map(|success| success.latency).max().unwrap_or(Duration::MAX)
     }
 
-    /// The values that an activity has reported, by partition.
-    pub(super) fn values(&self, activity: &str) -> [Vec<i64>; PARTITIONS] {
-        let values =
-            |successes: &Vec<Success>| successes.iter().filter_map(|success| success.value).collect();
-        self.lock().of(activity).each_ref().map(values)
+    /// Waits for the next acknowledgement inside a transaction of the pipeline. Returns false if there is none in time.
+    pub(crate) fn await_acknowledged_copy(&self, limit: Duration) -> bool {
+        let lines = self.lock();
+        let before = lines.acknowledged_copies.len();
+        let wait = self
+            .has_grown
+            .wait_timeout_while(lines, limit, |lines| lines.acknowledged_copies.len() == before);
+        wait.is_ok_and(|(_, wait)| !wait.timed_out())
+    }
+
+    pub(crate) fn setbacks(&self) -> Vec<Setback> {
+        self.lock().setbacks.clone()
+    }
+
+    /// Each has the form `PARTITION VALUE`.
+    pub(super) fn acknowledged_copies(&self) -> Vec<String> {
+        self.lock().acknowledged_copies.clone()
+    }
+
+    /// The values that an activity has reported, by partition, in ascending order and without repetitions.
+    pub(super) fn values(&self, activity: Activity) -> Vec<Vec<i64>> {
+        let values = |successes: &[Success]| {
+            let mut values: Vec<i64> = successes.iter().filter_map(|success| success.value).collect();
+            values.sort_unstable();
+            values.dedup();
+            values
+        };
+        self.lock().of(activity).map(values).collect()
     }
 
     pub(super) fn has_flushed(&self) -> bool {
         self.lock().has_flushed
+    }
+
+    pub(super) fn lacks_transactions(&self) -> bool {
+        self.lock().lacks_transactions
     }
 
     pub(super) fn first_failure(&self) -> Option<String> {
@@ -101,7 +159,7 @@ impl Journal {
     }
 
     fn lock(&self) -> MutexGuard<'_, Lines> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lines.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -110,21 +168,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_silent_partition_is_a_pause_and_keeps_the_client_from_counting_as_working() {
+    fn one_silent_partition_is_a_pause_and_keeps_the_activity_from_counting_as_successful() {
         let origin = Instant::now();
         let at = |seconds| origin + Duration::from_secs(seconds);
         let journal = Journal::default();
         for second in 0..30 {
-            for (activity, partition) in
-                ACTIVITIES.iter().flat_map(|name| (0..PARTITIONS).map(move |one| (name, one)))
-            {
-                if second <= 10 || (*activity, partition) != ("consume", 2) {
-                    journal.lock().add(&format!("{activity} {partition}"), at(second));
+            for line in ["admin", "consume 0", "consume 1", "consume 2"] {
+                if second <= 10 || line != "consume 2" {
+                    journal.lock().add(line, at(second));
                 }
             }
         }
         let pause = |activity| journal.longest_pause(activity, &(at(5)..at(30))).as_secs();
-        assert_eq!(ACTIVITIES.map(pause), [1, 20, 1]);
-        assert_eq!((journal.has_worked(at(10)), journal.has_worked(at(11))), (Some(at(10)), None));
+        assert_eq!([Activity::Admin, Activity::Consume, Activity::Produce].map(pause), [1, 20, 25]);
+        assert_eq!(journal.has_succeeded(Activity::Consume, at(10)), Some(at(10)));
+        assert_eq!(journal.has_succeeded(Activity::Consume, at(11)), None);
+    }
+
+    #[test]
+    fn a_value_counts_when_the_last_partition_has_reported_it() {
+        let origin = Instant::now();
+        let at = |seconds| origin + Duration::from_secs(seconds);
+        let journal = Journal::default();
+        for (second, line) in (0..).zip(["quiet 0 1", "quiet 2 1", "quiet 1 0"]) {
+            journal.lock().add(line, at(second));
+        }
+        assert_eq!(journal.has_reported(Activity::Quiet, 1), None);
+        journal.lock().add("quiet 1 1", at(7));
+        journal.lock().add("quiet 0 1", at(9));
+        assert_eq!(journal.has_reported(Activity::Quiet, 1), Some(at(7)));
     }
 }

@@ -1,0 +1,82 @@
+"""The workload with kafka-python. It has no pipeline."""
+
+import sys
+import time
+from pathlib import Path
+
+from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
+
+sys.path.insert(0, str(Path(__file__).parents[1]))
+
+from activities import BOOTSTRAP, INPUT, NAME, OUTPUT, PARTITIONS, repeat, report, run
+
+CLUSTER = {"bootstrap_servers": BOOTSTRAP.split(",")}
+
+
+def produce():
+    producer = KafkaProducer(**CLUSTER)
+
+    def send():
+        for partition in range(PARTITIONS):
+            producer.send(INPUT, b"0", partition=partition).add_callback(lambda sent: report(f"produce {sent.partition}"))
+
+    repeat("produce", 1, send)
+
+
+def consume(activity, topic):
+    consumer = KafkaConsumer(topic, group_id=f"{NAME}-{activity}", auto_offset_reset="earliest", **CLUSTER)
+    # A consumer that joins before it has the topic's metadata can get an empty assignment.
+    consumer.partitions_for_topic(topic)
+
+    def poll():
+        for records in consumer.poll(1000).values():
+            for record in records:
+                report(f"{activity} {record.partition} {record.value.decode()}")
+
+    repeat(activity, 0.05, poll)
+
+
+def transact_until_error():
+    producer = KafkaProducer(transactional_id=NAME, **CLUSTER)
+    try:
+        producer.init_transactions()
+        while True:
+            producer.begin_transaction()
+            for partition in range(PARTITIONS):
+                producer.send(OUTPUT, b"filler", partition=partition)
+            producer.send_offsets_to_transaction({TopicPartition(INPUT, 0): OffsetAndMetadata(0, "", -1)}, f"{NAME}-transaction")
+            producer.commit_transaction()
+            report("transaction")
+            time.sleep(1)
+    finally:
+        producer.close(timeout=1)
+
+
+def transact():
+    if hasattr(KafkaProducer, "init_transactions"):
+        repeat("transaction", 1, transact_until_error)
+    else:
+        report("no-transactions")
+
+
+def administer_until_error():
+    # The admin client of version 2 refreshes its list of brokers only when it is created.
+    admin = KafkaAdminClient(**CLUSTER)
+    is_version_2 = hasattr(admin, "list_consumer_groups")
+    try:
+        while True:
+            admin.describe_topics([INPUT])
+            (admin.list_consumer_groups if is_version_2 else admin.list_groups)()
+            report("admin")
+            time.sleep(1)
+    finally:
+        admin.close()
+
+
+run(
+    produce=produce,
+    consume=lambda: consume("consume", INPUT),
+    quiet=lambda: consume("quiet", "quiet"),
+    transaction=transact,
+    admin=lambda: repeat("admin", 1, administer_until_error),
+)
