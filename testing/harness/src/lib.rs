@@ -14,6 +14,7 @@ mod false_alarms;
 mod false_alarms_command;
 mod faults;
 pub mod files;
+mod frameworks;
 mod import;
 mod install;
 pub mod launch;
@@ -68,8 +69,10 @@ pub enum Driver {
     Pages,
     /// Prove exactly-once under `kill -9` of the broker and of the workers.
     Eos(eos::Options),
-    /// Kill the leader while it has acknowledged steps that are not durable, under stock clients.
+    /// Kill one node or all of them while acknowledged steps are not durable, under stock clients.
     EarlyAcks(early_acks::Options),
+    /// Take Spring Kafka, Quarkus and other frameworks through crashes and pauses, with early acknowledgements.
+    Frameworks(frameworks::Options),
     /// Search broker logs for warnings about applications, or prove that the search finds a real one.
     #[command(subcommand)]
     FalseAlarms(false_alarms_command::Action),
@@ -117,6 +120,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Pages => pages::run(),
         Driver::Eos(options) => eos::run(&options),
         Driver::EarlyAcks(options) => early_acks::run(&options),
+        Driver::Frameworks(options) => frameworks::run(&options),
         Driver::FalseAlarms(action) => false_alarms_command::run(&action),
         Driver::Failover(options) => failover::run(&options),
         Driver::Network(options) => network::run(&options),
