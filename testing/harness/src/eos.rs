@@ -79,6 +79,10 @@ pub struct Options {
     /// Give the three nodes this store for the slots of their log.
     #[arg(long, value_enum, requires = "nodes", conflicts_with = "from_folder")]
     wal: Option<Wal>,
+    /// Acknowledge the steps of all transactions early. With --upgrade-from, that must happen both before the upgrade
+    /// and after it.
+    #[arg(long, requires = "nodes", conflicts_with = "from_folder")]
+    early_acks: bool,
 }
 
 /// Counts of what happened, for one line of output.
@@ -206,10 +210,12 @@ fn execute(options: &Options, seed: u64, kills: u64, folder: &Path) -> Result<(T
     let first_binary = options.upgrade_from.clone().or_else(|| options.binary.clone());
     let new_binary = || options.binary.clone().map_or_else(launch::ottla::build, Ok);
     let new_binary = options.upgrade_from.is_some().then(new_binary).transpose()?;
-    let broker = match options.wal {
-        Some(wal) => Broker::start_with_wal(wal, first_binary, folder)?,
-        None if options.from_folder => Broker::start_before_import(first_binary, folder)?,
-        None => Broker::start(&options.against, first_binary, folder)?,
+    let broker = if options.wal.is_some() || options.early_acks {
+        Broker::start_cluster(options, first_binary, folder)?
+    } else if options.from_folder {
+        Broker::start_before_import(first_binary, folder)?
+    } else {
+        Broker::start(&options.against, first_binary, folder)?
     };
     let title = broker.title.clone();
     let scene = Scene {

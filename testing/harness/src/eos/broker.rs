@@ -1,6 +1,7 @@
 //! The broker under test, killed and started again on the same folder and port.
 
-use super::cluster::{Cluster, Wal};
+use super::Options;
+use super::cluster::Cluster;
 use super::database::EventCounts;
 use crate::launch::secured::{self, Credential, Secured};
 use crate::launch::{self, Node, Program};
@@ -58,10 +59,21 @@ impl Broker {
         Ok(Broker { title, secured: None, kind: Kind::Cluster(Box::new(cluster)) })
     }
 
-    /// Starts a cluster with `--wal`.
-    pub(super) fn start_with_wal(wal: Wal, binary: Option<PathBuf>, run: &Path) -> Result<Broker, String> {
+    /// Starts a cluster with `--wal`, `--early-acks` or both.
+    pub(super) fn start_cluster(
+        options: &Options,
+        binary: Option<PathBuf>,
+        run: &Path,
+    ) -> Result<Broker, String> {
         let mut cluster = Cluster::new(binary.map_or_else(launch::ottla::build, Ok)?, run)?;
-        let title = format!("{} and {}", launch::cluster::TITLE, cluster.start_wal(wal, run)?);
+        let mut title = launch::cluster::TITLE.to_owned();
+        if let Some(wal) = options.wal {
+            title = format!("{title} and {}", cluster.start_wal(wal, run)?);
+        }
+        if options.early_acks {
+            cluster.use_early_acks()?;
+            title.push_str(", with early acknowledgements");
+        }
         cluster.restart()?;
         Ok(Broker { title, secured: None, kind: Kind::Cluster(Box::new(cluster)) })
     }

@@ -6,6 +6,7 @@ use crate::launch::cluster::announcement;
 use crate::launch::store::Store;
 use crate::launch::{self, Node, Program, Storage};
 use crate::process::{self, Guard};
+use crate::rest::Endpoint;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -42,6 +43,8 @@ pub(super) struct Cluster {
     wal_store: Option<Store>,
     /// One for each node. It is locked while the node is cut off from the store.
     gates: Vec<Arc<RwLock<()>>>,
+    /// The metrics of each node, with early acknowledgements only.
+    metrics: Vec<Endpoint>,
     /// When each node was started last.
     starts: [Instant; NODES],
     binary: PathBuf,
@@ -76,6 +79,7 @@ impl Cluster {
             database: None,
             wal_store: None,
             gates,
+            metrics: Vec::new(),
             starts,
             binary,
             kills: 0,
@@ -99,6 +103,27 @@ impl Cluster {
             node.flags.push(format!("--wal-endpoint=http://{}", process::local(port)));
         }
         Ok("a second bucket")
+    }
+
+    /// Call this before the nodes start.
+    pub(super) fn use_early_acks(&mut self) -> Result<(), String> {
+        for node in &mut self.processes.nodes {
+            let address = process::local(node.reserve_port()?);
+            node.flags.push(format!("--metrics={address}"));
+            node.set([("ottla.transactions.early.ack.pattern", ".*")]);
+            self.metrics.push(Endpoint::new(address, ""));
+        }
+        Ok(())
+    }
+
+    /// Whether the current leader has acknowledged a step early.
+    pub(super) fn has_early_acks(&self) -> Result<bool, String> {
+        let Some(leader) = self.leader() else { return Ok(false) };
+        let page = self.metrics[leader].get("/metrics")?;
+        let mut lines = page.as_str().unwrap_or_default().lines();
+        Ok(lines
+            .find_map(|line| line.strip_prefix("ottla_early_acks_total "))
+            .is_some_and(|count| count != "0"))
     }
 
     /// Returns a description of the event.
