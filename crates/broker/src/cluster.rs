@@ -15,9 +15,10 @@ mod reports;
 mod settings;
 mod vetting;
 mod witness;
+mod witness_memory;
 
 pub use settings::shared_settings;
-pub use witness::WitnessMemory;
+pub use witness_memory::WitnessMemory;
 
 use crate::context::{Context, Role};
 use crate::host::{Host, HostError};

@@ -1,7 +1,7 @@
 //! Feeds the [health](super::health) of a node with what it observes, and carries out the verdicts.
 
-use super::WitnessMemory;
 use super::health::{Event, Health, Report, Verdict};
+use super::witness_memory::WitnessMemory;
 use crate::host::Host;
 use crate::host::served_partitions::WantedPartitions;
 use crate::observe::node_health::{NodeHealth, NodeState, NodeStatus};

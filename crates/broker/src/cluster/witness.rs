@@ -8,15 +8,14 @@
 //! docs/internals/early-acks.md explains why this is safe.
 
 mod appointment;
-mod memory;
 mod messages;
 mod recall;
 
 pub(super) use appointment::WitnessPost;
-pub use memory::WitnessMemory;
 pub(super) use recall::{recover_records, respond_to_recall};
 
 use super::monitor::Monitor;
+use super::witness_memory::EncodedShipment;
 use crate::peers::requests;
 use crate::peers::service::PrivateService;
 use messages::{Confirmation, ShipmentMessage};
@@ -35,10 +34,11 @@ pub(super) async fn volunteer(
     let NodeAddress { host, port } = monitor.address.clone();
     let mut confirmation = Confirmation { term, node_id, host, port: port.into(), confirmed: 0 };
     loop {
-        let shipment: ShipmentMessage =
+        let ShipmentMessage { durable, first, records } =
             requests::call_private(&mut stream, PrivateService::Witness, &confirmation).await?;
         // A response without records only keeps the connection alive, and may precede the appointment.
-        if !shipment.records.is_empty() {
+        if !records.is_empty() {
+            let shipment = EncodedShipment { durable, first, records };
             confirmation.confirmed = monitor.witness.hold(term, shipment).map_err(io::Error::other)?;
         }
     }

@@ -1,6 +1,5 @@
 //! What a process holds as a witness. It outlasts connections and changes of role.
 
-use super::messages::ShipmentMessage;
 use bytes::Bytes;
 use ottla_sync::Mutex;
 use std::collections::VecDeque;
@@ -22,6 +21,13 @@ struct State {
     /// The number of the first record.
     first: u64,
     records: VecDeque<Bytes>,
+}
+
+/// A [`crate::host::Shipment`] as the witness receives it.
+pub(super) struct EncodedShipment {
+    pub(super) durable: u64,
+    pub(super) first: u64,
+    pub(super) records: Vec<Bytes>,
 }
 
 /// Why a witness does not confirm a shipment.
@@ -56,7 +62,7 @@ impl WitnessMemory {
     }
 
     /// Adds records, and returns the number after the last one.
-    pub(super) fn hold(&self, term: u64, shipment: ShipmentMessage) -> Result<u64, ShipmentError> {
+    pub(super) fn hold(&self, term: u64, shipment: EncodedShipment) -> Result<u64, ShipmentError> {
         let mut state = self.0.lock();
         if term < state.first_open_term {
             return Err(ShipmentError::Fenced);
@@ -103,8 +109,8 @@ mod tests {
         numbers.map(|number| number.to_string().into()).collect()
     }
 
-    fn shipment(durable: u64, numbers: Range<u64>) -> ShipmentMessage {
-        ShipmentMessage { durable, first: numbers.start, records: records(numbers) }
+    fn shipment(durable: u64, numbers: Range<u64>) -> EncodedShipment {
+        EncodedShipment { durable, first: numbers.start, records: records(numbers) }
     }
 
     #[test]

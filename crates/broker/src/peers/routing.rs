@@ -4,8 +4,8 @@
 //! A partition goes to the node that a client has assigned it to, and the others are [spread](super::spreading). A
 //! client that names its zone is sent to the nodes of that zone.
 //!
-//! For some clients (`Workaround::ListFormerLeaders`), a leader that has left remains among the brokers for a while, without
-//! partitions.
+//! For some clients (`Workaround::ListFormerLeaders`), a leader that has left remains among the brokers for a while,
+//! without partitions.
 
 use super::spreading::{self, Member};
 use ottla_core::catalog::{Assignments, Topic};

@@ -29,15 +29,16 @@ pub(crate) enum Workaround {
     /// A replica forwards the administration of groups instead of answering NOT_COORDINATOR. librdkafka's admin client
     /// does not look for another coordinator after that error.
     ForwardGroupAdministration,
-    /// Metadata keeps a leader that has left. librdkafka stops connecting to a broker that Metadata omits, but continues
-    /// to wait for it as the coordinator of `send_offsets_to_transaction`. Other clients must not see absent brokers:
-    /// Sarama and franz-go keep a coordinator for as long as Metadata names it.
+    /// Metadata keeps a leader that has left. librdkafka stops connecting to a broker that Metadata omits, but
+    /// continues to wait for it as the coordinator of `send_offsets_to_transaction`. Other clients must not see absent
+    /// brokers: Sarama and franz-go keep a coordinator for as long as Metadata names it.
     ListFormerLeaders,
     /// Metadata has no leader epochs. The library ignores a new leader of a partition if its epoch is known and has not
     /// risen.
     HideLeaderEpochs,
-    /// One Fetch fails after a takeover, which makes the consumer look for a new coordinator. KafkaJS otherwise exhausts
-    /// its retries on the old one and restarts after a backoff. Other clients without a name only refresh their metadata.
+    /// One Fetch fails after a takeover, which makes the consumer look for a new coordinator. KafkaJS otherwise
+    /// exhausts its retries on the old one and restarts after a backoff. Other clients without a name only refresh
+    /// their metadata.
     FailFetchAfterTakeover,
     /// The client gets early acknowledgements at transaction version 1, because it aborts, takes a new epoch and
     /// continues after a refused commit (T-300).

@@ -1,8 +1,8 @@
 //! Follows a commit that the broker has refused after a crash, until the consumer has returned to its input.
 //!
-//! The refusal is a warning at once, because an application that exits or hangs gives no further sign. It becomes a note
-//! when each input partition of every refused transaction of the id was fetched again, looked up by a consumer that
-//! starts over, or sent again in a transaction.
+//! The refusal is a warning at once, because an application that exits or hangs gives no further sign. It becomes a
+//! note when each input partition of every refused transaction of the id was fetched again, looked up by a consumer
+//! that starts over, or sent again in a transaction.
 
 use super::{Observer, with_producer};
 use crate::event::{Ending, InputPosition, Partition, TransactionalRequest};

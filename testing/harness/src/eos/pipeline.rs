@@ -1,5 +1,7 @@
 //! A filler, workers and a broker, and the kills and pauses of them.
 
+mod upgrade;
+
 use super::Options;
 use super::broker::Broker;
 use super::cluster::Wal;
@@ -9,7 +11,6 @@ use super::programs::{Client, Scene};
 use super::progress::Progress;
 use crate::program::Running;
 use std::io::Write;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The topic that is filled, the topic that the workers write, and the workers' group.
@@ -82,14 +83,6 @@ pub(crate) struct Pipeline<'a> {
     pub(crate) deeds: Deeds,
 }
 
-/// Whether the pipeline gets new input while a node starts.
-#[derive(Clone, Copy)]
-enum Load {
-    Continues,
-    /// The first baseline reads slots more slowly than a busy leader writes them, so it catches up only in a lull.
-    Pauses,
-}
-
 impl<'a> Pipeline<'a> {
     /// Starts the filler and the crew.
     pub(crate) fn start(
@@ -159,54 +152,6 @@ impl<'a> Pipeline<'a> {
     pub(crate) fn warm_up(&mut self) -> Result<(), String> {
         self.progress(1)?;
         self.wait_for_every_client().map(drop)
-    }
-
-    /// Upgrades a cluster as its guide says. The rollback in between is promised too, and it makes each version follow
-    /// a leader of the other, and take over from it.
-    pub(crate) fn upgrade(&mut self, old: &Path, new: &Path) -> Result<(), String> {
-        self.await_early_acks("before the upgrade")?;
-        self.replace_nodes(new, "upgrade", Load::Continues)?;
-        self.replace_nodes(old, "rollback", Load::Pauses)?;
-        self.replace_nodes(new, "second upgrade", Load::Continues)?;
-        let event = self.broker.cluster()?.raise_level()?;
-        println!("eos: all nodes were upgraded, rolled back and upgraded again, followed by {event}");
-        self.recover_from(event)?;
-        self.await_early_acks("after the upgrade")
-    }
-
-    /// With `--early-acks`, keeps the pipeline moving until the leader acknowledges a step early.
-    fn await_early_acks(&mut self, moment: &str) -> Result<(), String> {
-        let deadline = Instant::now() + Duration::from_secs(self.options.stall_after);
-        while self.options.early_acks && !self.broker.cluster()?.has_early_acks()? {
-            if Instant::now() > deadline {
-                return Err(format!("no step is acknowledged early {moment}"));
-            }
-            self.progress(1)?;
-        }
-        Ok(())
-    }
-
-    /// Restarts the replicas one by one with another binary, and then the leader.
-    fn replace_nodes(&mut self, binary: &Path, purpose: &str, load: Load) -> Result<(), String> {
-        self.wait_for_all_nodes(load)?;
-        for index in self.broker.cluster()?.begin_upgrade(binary) {
-            self.progress(self.options.gap)?;
-            let event = self.broker.cluster()?.stop(index);
-            self.recover_from(format!("{event} for its {purpose}"))?;
-            self.broker.restart()?;
-            self.wait_for_all_nodes(load)?;
-        }
-        Ok(())
-    }
-
-    fn wait_for_all_nodes(&mut self, load: Load) -> Result<(), String> {
-        while !self.broker.cluster()?.have_all_joined()? {
-            match load {
-                Load::Continues => self.progress(1)?,
-                Load::Pauses => self.watch()?,
-            }
-        }
-        Ok(())
     }
 
     /// Turns the single broker into a cluster. No client may give up over that.

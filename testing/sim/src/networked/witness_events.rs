@@ -50,7 +50,7 @@ impl Cluster {
         }
     }
 
-    /// Returns right after the leader has acknowledged a step that is not durable, or if it does so for none in a while.
+    /// Returns right after the leader has acknowledged a step that is not durable, or after five seconds.
     async fn await_early_ack(&self) {
         let count = || self.network.early_acks(self.leader()?);
         let before = count();
