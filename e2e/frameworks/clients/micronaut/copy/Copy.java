@@ -8,6 +8,7 @@ import io.micronaut.messaging.annotation.SendTo;
 import io.micronaut.runtime.Micronaut;
 import java.util.Map;
 import org.apache.kafka.common.IsolationLevel;
+import org.apache.kafka.common.serialization.ByteArraySerializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /** Copies the input with Micronaut Kafka, one transaction per record. */
@@ -33,6 +34,7 @@ public class Copy {
                 .banner(false)
                 .properties(Map.of(
                         "kafka.bootstrap.servers", System.getenv("BOOTSTRAP"),
+                        "kafka.producers.default.key.serializer", ByteArraySerializer.class.getName(),
                         "kafka.producers.default.value.serializer", StringSerializer.class.getName()))
                 .start();
     }
