@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 
 const STORE_DELAY: Duration = Duration::from_millis(50);
 const ACTIVITIES: &[Activity] = &[Activity::Produce, Activity::Pipeline];
-const LOAD: Load = Load { workers: 1, record_bytes: 10, pause: Duration::from_millis(200) };
+/// Each record and each commit costs a write, which every node that starts must replay.
+const LOAD: Load = Load { workers: 1, record_bytes: 10, pause: Duration::from_millis(500) };
 /// The longest time for the leader to name a witness, and for a client to get an acknowledgement.
 const LIMIT: Duration = Duration::from_secs(120);
 /// Less than a consumer's session timeout, which no pipeline should have to wait for.
