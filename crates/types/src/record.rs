@@ -108,14 +108,18 @@ pub enum LogRecord {
 }
 
 impl LogRecord {
-    /// Whether a [`Witness`] gets this record. No later record depends on the others, and the next leader must not
-    /// append them: it marks the time itself, and it deletes the runs that its state does not name.
+    /// Whether a [`Witness`] gets this record, and the state counts it. No later record depends on the others.
     pub fn is_witnessed(&self) -> bool {
-        use PartitionRecord::{BatchesAdopted, PartsInstalled};
-        !matches!(
-            self,
-            LogRecord::TimeMarked(_) | LogRecord::Partitions(PartsInstalled(_) | BatchesAdopted(_))
-        )
+        match self {
+            // These bypass the leader's state machine, so counting them would put a replica ahead of the leader.
+            LogRecord::TimeMarked(_) => false,
+            LogRecord::Partitions(PartitionRecord::ProducersExpired(expired)) => !expired.is_filler(),
+            // The next leader deletes the runs that its state does not name, and repeats the job.
+            LogRecord::Partitions(
+                PartitionRecord::PartsInstalled(_) | PartitionRecord::BatchesAdopted(_),
+            ) => false,
+            _ => true,
+        }
     }
 }
 

@@ -2,7 +2,8 @@
 
 use super::early_acks::{PERMITS, Pipeline};
 use ottla_core::transactions::{EndError, WitnessCommand};
-use ottla_types::record::{LogRecord, Permit};
+use ottla_types::Millis;
+use ottla_types::record::{LogRecord, Permit, ProducersExpired, TimeMarked};
 
 /// The number of the first record that the log lacks, if the leader must ask the witness.
 fn recall_from(pipeline: &Pipeline) -> Option<usize> {
@@ -83,4 +84,14 @@ fn t_308_a_later_witness_does_not_vouch_for_the_steps_that_an_earlier_one_has_lo
     pipeline.world.restart();
     pipeline.tell(WitnessCommand::Recovered);
     assert_eq!(pipeline.end(true), Err(EndError::StepsLost));
+}
+
+#[test]
+fn t_308_the_records_that_bypass_the_state_machine_of_the_leader_are_not_counted_on_replay() {
+    let mut pipeline = Pipeline::new(Permit::AllSteps);
+    let count = witnessed(&pipeline).len();
+    pipeline.world.append(ProducersExpired::filler(100).into());
+    pipeline.world.append(LogRecord::TimeMarked(TimeMarked { at: Millis(1) }));
+    pipeline.world.restart();
+    assert_eq!(recall_from(&pipeline), Some(count));
 }

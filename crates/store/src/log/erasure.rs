@@ -5,8 +5,8 @@ use super::Log;
 use crate::free::{FreeQueue, FreeTarget};
 use crate::group_store::{Reservation, SpaceLevel};
 use ottla_disk_format::GROUP_HEADER;
+use ottla_types::LogPosition;
 use ottla_types::record::{LogRecord, ProducersExpired};
-use ottla_types::{LogPosition, ProducerId, TopicId, TopicPartition};
 
 /// The size of an entry of filler, unless segments are small.
 const FILLER_BYTES: u64 = 1 << 20;
@@ -39,16 +39,19 @@ impl Log {
         }
     }
 
-    /// In a bucket, the position of a group follows from the sizes of the objects, so the segment has to be filled. The
-    /// filler is a long record about a partition that cannot exist. About one is in flight at a time.
+    /// In a bucket, the position of a group follows from the sizes of the objects, so the segment has to be filled. About
+    /// one filler is in flight at a time.
     fn append_filler(&mut self) {
         let bytes = FILLER_BYTES.min(self.segment_size() / 4);
         let is_ready = self.end().0.saturating_sub(self.durable().0) < bytes && self.is_ready(bytes);
         if is_ready && self.known_space_for(bytes) != SpaceLevel::Full {
-            let partition = TopicPartition { topic: TopicId::default(), partition: -1 };
-            let producers = vec![ProducerId(i64::MAX); bytes as usize / size_of::<ProducerId>()];
+            let filler = LogRecord::from(ProducersExpired::filler(bytes as usize));
+            assert!(
+                !filler.is_witnessed(),
+                "the host's count of records lacks those that the log appends itself"
+            );
             // The next step tries again, and the host receives a failure of the log through its callback.
-            let _ = self.append(&LogRecord::from(ProducersExpired { partition, producers }));
+            let _ = self.append(&filler);
         }
     }
 

@@ -1,7 +1,8 @@
 //! The records of partitions: batches, markers, the start of the log, producers, and where batches are stored.
 
 use crate::{
-    BatchSummary, LogPosition, Millis, ObjectAddress, Offset, ProducerEpoch, ProducerId, TopicPartition,
+    BatchSummary, LogPosition, Millis, ObjectAddress, Offset, ProducerEpoch, ProducerId, TopicId,
+    TopicPartition,
 };
 use bytes::Bytes;
 
@@ -115,6 +116,21 @@ pub struct ProducersExpired {
     pub partition: TopicPartition,
     /// The expired ones.
     pub producers: Vec<ProducerId>,
+}
+
+impl ProducersExpired {
+    const FILLER_PARTITION: i32 = -1;
+
+    /// A record of about this size that changes nothing, because its partition cannot exist. The log appends it by
+    /// itself, to reach the end of a segment.
+    pub fn filler(bytes: usize) -> ProducersExpired {
+        let partition = TopicPartition { topic: TopicId::default(), partition: Self::FILLER_PARTITION };
+        ProducersExpired { partition, producers: vec![ProducerId(i64::MAX); bytes / size_of::<ProducerId>()] }
+    }
+
+    pub(super) fn is_filler(&self) -> bool {
+        self.partition.partition == Self::FILLER_PARTITION
+    }
 }
 
 /// A range of a partition's offsets lies in runs from here on, and no longer where it was before. The same record is
