@@ -82,10 +82,12 @@ impl Cursor {
             }],
             ..Default::default()
         });
+        // A transformer that was held up by many takeovers would otherwise write a batch that exceeds a small segment.
+        let large = if world.plan.has_early_acks() { 8 << 10 } else { 1 << 20 };
         FetchRequest {
             max_wait_ms: wait as i32,
             min_bytes: client.random.pick(&[0, 1, 1, 300]),
-            max_bytes: client.random.pick(&[1, 500, 1 << 20, 1 << 20]),
+            max_bytes: client.random.pick(&[1, 500, large, large]),
             isolation_level: i8::from(self.committed),
             session_id: if version >= 7 { self.session.0 } else { 0 },
             session_epoch: if version >= 7 { self.session.1 } else { -1 },
