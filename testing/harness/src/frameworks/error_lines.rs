@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 const MARKERS: [&str; 5] = ["ERROR", "WARN", "Exception", "Error", "FATAL"];
 /// Every client logs these while the nodes are down.
-const CONNECTION_NOISE: [&str; 3] = ["NetworkClient", "|FAIL|", "_TRANSPORT"];
+const CONNECTION_NOISE: [&str; 4] =
+    ["NetworkClient", "Disconnected from node", "FAIL [rdkafka", "Kafka consumer error"];
 const MAX_LINES: usize = 12;
 
 /// The first errors and warnings, without stack frames. Lines that differ only in their numbers count as one.

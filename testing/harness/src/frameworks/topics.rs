@@ -6,11 +6,14 @@ use crate::launch::ottla;
 use crate::process;
 use ottla_wire::messages::OffsetFetchRequest;
 use std::process::Command;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
 
 pub(super) const INPUT: &str = "input";
 /// One for each listener of Spring's mode `cached`.
 pub(super) const PARTITIONS: usize = 12;
 const OUTPUT_PARTITIONS: usize = 2;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) fn create(bootstrap: &str, outputs: &[String]) -> Result<(), String> {
     for (names, partitions) in [(&[INPUT.to_owned()][..], PARTITIONS), (outputs, OUTPUT_PARTITIONS)] {
@@ -21,11 +24,20 @@ pub(super) fn create(bootstrap: &str, outputs: &[String]) -> Result<(), String> 
     Ok(())
 }
 
-/// The values that a read_committed consumer sees.
+/// The values that a read_committed consumer sees. A node that changes its role ends the consumer, which then starts
+/// over.
 pub(super) fn read(bootstrap: &str, topic: &str) -> Result<Vec<String>, String> {
     let mut command = Command::new(ottla::binary());
     command.args(["consume", topic, "--exit-at-end", r"--format=%s\n", "-i", "read_committed"]);
-    Ok(process::output(command.args(["-b", bootstrap]), LIMIT)?.lines().map(str::to_owned).collect())
+    command.args(["-b", bootstrap]);
+    let begun = Instant::now();
+    loop {
+        match process::output(&mut command, LIMIT) {
+            Ok(text) => return Ok(text.lines().map(str::to_owned).collect()),
+            Err(why) if begun.elapsed() > LIMIT => return Err(why),
+            Err(_) => sleep(RETRY_PAUSE),
+        }
+    }
 }
 
 /// The number of input records that lie before the group's committed offsets.
