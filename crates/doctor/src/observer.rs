@@ -278,7 +278,6 @@ impl Observer {
 
     /// A consumer on this host has received records from this offset on.
     pub fn fetched(&mut self, now: i64, host: IpAddr, partition: Partition, offset: i64) {
-        self.judge_refused_inputs(partition, ConsumerMove::Fetch { host, offset });
         self.inputs
             .get_mut(&partition)
             .into_iter()

@@ -435,17 +435,15 @@ fn after_refused_commit(has_seen_offsets: bool, reaction: impl FnOnce(&mut Run))
 
 #[test]
 fn a_refused_commit_is_a_warning_unless_the_consumer_is_seen_to_rewind() {
-    let fetch =
-        |offset| move |run: &mut Run| run.observer.fetched(run.now, sender().address.ip(), INPUT, offset);
+    let fetch = |run: &mut Run| run.observer.fetched(run.now, sender().address.ip(), INPUT, 5);
     let look_up =
         |run: &mut Run| run.observer.positions_requested(run.now, sender(), "group", [INPUT].into_iter());
-    assert_eq!(after_refused_commit(true, fetch(5)), Severity::Note);
     assert_eq!(after_refused_commit(true, look_up), Severity::Note);
     assert_eq!(after_refused_commit(true, |run| run.process(10, Ending::Commit)), Severity::Note);
 
     assert_eq!(after_refused_commit(true, |_| ()), Severity::Warning);
-    assert_eq!(after_refused_commit(true, fetch(10)), Severity::Warning);
-    assert_eq!(after_refused_commit(false, fetch(5)), Severity::Warning);
+    assert_eq!(after_refused_commit(true, fetch), Severity::Warning, "that may be another group");
+    assert_eq!(after_refused_commit(false, look_up), Severity::Warning);
     let skip_and_rebalance = |run: &mut Run| {
         run.process(11, Ending::Commit);
         look_up(run);

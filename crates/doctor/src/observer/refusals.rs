@@ -1,8 +1,8 @@
 //! Follows a commit that the broker has refused after a crash, until the consumer has returned to its input.
 //!
 //! The refusal is a warning at once, because an application that exits or hangs gives no further sign. It becomes a
-//! note when each input partition of every refused transaction of the id was fetched again, looked up by a consumer
-//! that starts over, or sent again in a transaction.
+//! note when, for each input partition of the id's refused transactions, a consumer has looked up the committed offset
+//! or a transaction has sent the same offset again. A Fetch is no evidence, because it does not name its group.
 
 use super::{Observer, with_producer};
 use crate::event::{Ending, InputPosition, Partition, TransactionalRequest};
@@ -33,7 +33,6 @@ struct RefusedInput {
 /// Something that a consumer has done with a partition.
 #[derive(Clone, Copy)]
 pub(super) enum ConsumerMove<'a> {
-    Fetch { host: IpAddr, offset: i64 },
     PositionLookup { host: IpAddr, group: &'a str },
     OffsetSent { group: &'a str, offset: i64 },
 }
@@ -48,7 +47,6 @@ impl RefusedInput {
     /// Whether the consumer has rewound; none if the move does not tell.
     fn judge(&self, consumer_move: ConsumerMove<'_>) -> Option<bool> {
         match consumer_move {
-            ConsumerMove::Fetch { host, offset } => (host == self.host && offset < self.end).then_some(true),
             ConsumerMove::PositionLookup { host, group } => {
                 (host == self.host && *group == *self.group).then_some(true)
             }
