@@ -321,9 +321,7 @@ impl Plan {
             self.faults.machine = c.pick(&[Some(800), Some(2000), Some(5000)]);
         } else {
             self.networked_cluster(c);
-            // A simulated leader copies its WAL only between writes, so a slower WAL would make it look dead (C-45).
-            let slowest = if self.has_wal() { 50 } else { 200 };
-            self.disk = Latency { usual: c.pick(&[20, 50, slowest]), slow: 0 };
+            self.disk = Latency { usual: c.pick(&[20, 50, 200]), slow: 0 };
             self.faults.network = c.pick(&[0, 0, 20]);
             self.faults.clients = c.pick(&[0, 0, 10]);
         }

@@ -30,6 +30,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 /// The default of `ottla.bucket.heartbeat.ms`.
 const HEARTBEAT: Duration = Duration::from_secs(1);
+/// How often a leader at least gets to copy its WAL. In the binary a thread does that, and a leader that omits it for
+/// a few seconds counts as dead (C-45).
+const COPY_INTERVAL: Duration = Duration::from_secs(1);
 /// As in the binary: a leader that has yielded leaves the log to the other nodes for this long.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
 
@@ -42,7 +45,7 @@ pub(super) enum Order {
     Stop,
     /// It ends with this request to the bucket, whose response it does not receive, and starts again.
     CrashAfter(u32),
-    /// The same, counted from its next takeover.
+    /// The same, counted from the first write of its next leadership. With 0, that write does not arrive.
     CrashAsLeader(u32),
     /// It does nothing until the next order.
     Freeze,
@@ -300,10 +303,6 @@ impl Node {
     async fn lead(&mut self, mut leader: Box<DrivenHost>, heartbeat: Duration) -> Exit {
         self.say(format_args!("leads from {}", leader.ends().0.0));
         count(&self.world.figures.takeovers);
-        if let Some(requests) = self.ailments.requests_as_leader.take() {
-            // One more, because a node without any request left counts as crashed before it has recalled the witness.
-            self.bucket.disconnect_after(requests + 1);
-        }
         let uploaded_before = leader.host().metrics().uploaded.get();
         let Err(exit) = self.turn_until_exit(&mut leader, heartbeat).await;
         let uploaded = leader.host().metrics().uploaded.get() - uploaded_before;
@@ -330,6 +329,7 @@ impl Node {
         let wake = Arc::clone(leader.wake());
         let mut write_at: Option<Instant> = None;
         let mut heartbeat_at = Instant::now() + heartbeat;
+        let mut copy_at = Instant::now() + COPY_INTERVAL;
         loop {
             self.set_wall_clock(leader);
             if !leader.turn(self.now()) || leader.failure().is_some() || self.has_crashed() {
@@ -355,6 +355,10 @@ impl Node {
                     }
                     let durable = leader.ends().1;
                     self.write(leader);
+                    if self.database.is_some() && copy_at <= Instant::now() {
+                        leader.do_chores();
+                        copy_at = Instant::now() + COPY_INTERVAL;
+                    }
                     if leader.ends().1 > durable {
                         heartbeat_at = Instant::now() + heartbeat;
                     }
@@ -377,6 +381,9 @@ impl Node {
     }
 
     fn write(&mut self, leader: &mut DrivenHost) {
+        if let Some(requests) = self.ailments.requests_as_leader.take() {
+            self.bucket.disconnect_after(requests);
+        }
         match self.random.within(0..8) {
             0 => leader.begin_group(),
             1 | 2 => leader.write_group(),
