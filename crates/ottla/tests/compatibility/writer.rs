@@ -75,7 +75,6 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     if matches!(storage, Storage::Folder(_)) {
         write_section(storage, &program, first, "contracts");
         write_section(storage, &program, first, "schemas");
-        write_permit(storage, &program, first);
         program.settings.push(HISTORY);
         write_section(storage, &program, first, "deletions");
     }
@@ -102,18 +101,18 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     write_section(storage, &program, second, "schemas");
     if matches!(storage, Storage::Folder(_)) {
         write_section(storage, &program, second, "deletions");
+    } else {
+        write_permit(storage, &program, second);
     }
-    write_permit(storage, &program, second);
 }
 
+/// A permit needs a witness, so only a bucket has one.
 fn write_permit(storage: &Storage, program: &Program, player: &mut Player) {
     let pattern = ["ottla.transactions.early.ack.pattern=.*-early"];
     let server = storage.serve(program, &pattern);
-    let witness = matches!(storage, Storage::Bucket(_)).then(|| program.serve(&storage.flags(), &pattern));
-    if witness.is_some() {
-        // A version without witnesses lacks the metric.
-        wait_for("a witness", || server.metric("ottla_early_ack_witness") != Some(-1.0));
-    }
+    let _witness = program.serve(&storage.flags(), &pattern);
+    // A version without witnesses lacks the metric.
+    wait_for("a witness", || server.metric("ottla_early_ack_witness") != Some(-1.0));
     player.play("permits", &mut Session::log_in(&server), None);
     // The leader must not notice the end of its witness.
     drop(server);
@@ -197,10 +196,11 @@ fn record(storage: &Storage, players: &mut [Player; 2]) -> String {
     };
     // The first player has written to a bucket at a level without the registry and without permits.
     let without_schemas = usize::from(matches!(storage, Storage::Bucket(_)));
-    let lives = [
-        (first, &["read schemas", "continue schemas", "continue permits"][..]),
-        (&["read again"], &["read schemas"]),
-    ];
+    let later: &[&str] = match storage {
+        Storage::Folder(_) => &["read schemas", "continue schemas"],
+        Storage::Bucket(_) => &["read schemas", "continue schemas", "continue permits"],
+    };
+    let lives = [(first, later), (&["read again"], &["read schemas"])];
     let mut program = Program::released();
     program.settings.extend(matches!(storage, Storage::Folder(_)).then_some(HISTORY));
     let lives = lives.map(|(sections, schema_sections)| {
