@@ -467,7 +467,7 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         Kind::Text,
         "",
         "a regular expression for the transactional ids whose steps are acknowledged once a second node holds \
-         them, so that only the commit waits for the bucket. It has no effect on a single broker",
+         them, so that only the commit waits for the bucket. It needs a cluster of at least two nodes",
     ),
     dynamic(
         "producer.id.expiration.ms",

@@ -39,8 +39,8 @@ impl Log {
         }
     }
 
-    /// In a bucket, the position of a group follows from the sizes of the objects, so the segment has to be filled. About
-    /// one filler is in flight at a time.
+    /// In a bucket, the position of a group follows from the sizes of the objects, so the segment has to be filled.
+    /// About one filler is in flight at a time.
     fn append_filler(&mut self) {
         let bytes = FILLER_BYTES.min(self.segment_size() / 4);
         let is_ready = self.end().0.saturating_sub(self.durable().0) < bytes && self.is_ready(bytes);
