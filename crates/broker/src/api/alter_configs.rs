@@ -10,7 +10,7 @@ use super::common::authorization::{Verdict, denied_text};
 use super::common::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
 use super::common::topic_error;
 use super::{AnswerError, named_once};
-use crate::context::{Context, Role};
+use crate::context::Context;
 use crate::observe::telemetry::ClientSelector;
 use crate::security::audit;
 use crate::security::authorizer::Rights;
@@ -288,7 +288,7 @@ fn parse(ctx: &Context, asked: ResourceChange) -> Result<Alteration, Rejection> 
         BROKER => {
             let target = match name.parse() {
                 Err(_) => ConfigTarget::ClusterDefault,
-                Ok(_) if matches!(ctx.role, Role::Single) => ConfigTarget::Broker(ANY_BROKER),
+                Ok(_) if !ctx.role.is_in_cluster() => ConfigTarget::Broker(ANY_BROKER),
                 Ok(id) => ConfigTarget::Broker(id),
             };
             Ok(Alteration::Broker(ConfigChange { target, replace, ops }))

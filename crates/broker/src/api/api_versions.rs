@@ -1,7 +1,7 @@
 //! ApiVersions 0-5: the APIs that are served, and the features of the cluster.
 
 use super::advertised;
-use crate::context::{Context, Role};
+use crate::context::Context;
 use crate::session::Session;
 use ottla_core::nodes::{FIRST_LEVEL, MAX_LEVEL};
 use ottla_wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
@@ -47,7 +47,7 @@ pub(crate) async fn answer(
                 session.set_software(&request.client_software_name, &request.client_software_version);
             }
             let mut response = served(version);
-            if !matches!(ctx.role, Role::Single) {
+            if ctx.role.is_in_cluster() {
                 add_level(&mut response, ctx.host.settings().level());
             }
             if !ctx.telemetry().has_subscriptions() {

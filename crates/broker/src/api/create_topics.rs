@@ -10,7 +10,7 @@ use super::common::packed_rows::RowPacker;
 use super::common::subject::{Reason, Topic};
 use super::common::topic_error;
 use super::{AnswerError, Outcome, named_once, take_over_quota};
-use crate::context::{Context, Role, random_topic_id, to_uuid};
+use crate::context::{Context, random_topic_id, to_uuid};
 use crate::peers::routing::Brokers;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -92,11 +92,7 @@ pub(crate) async fn answer(
     let mut rows =
         RowPacker::new(ctx, version, |topics| CreateTopicsResponse { topics, ..Default::default() });
     for (topic, result) in asked.into_iter().zip(results) {
-        if result.is_ok()
-            && topic.replication_factor > 1
-            && !validate_only
-            && matches!(ctx.role, Role::Single)
-        {
+        if result.is_ok() && topic.replication_factor > 1 && !validate_only && !ctx.role.is_in_cluster() {
             let requested = topic.replication_factor;
             let topic = &*topic.name;
             tracing::warn!(

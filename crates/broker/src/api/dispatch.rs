@@ -177,7 +177,7 @@ impl RequestHandler for Dispatch {
     }
 
     fn may_repeat(&self, listed: &ListedSession, frame: &Bytes) -> bool {
-        matches!(self.context.role, Role::Replica(_))
+        self.context.is_replica()
             && replica::may_begin_again(frame)
             && !listed.session.login().is_some_and(|login| login.expects_raw_token())
     }
@@ -221,7 +221,7 @@ impl RequestHandler for Dispatch {
         });
         let dispatch = self.clone();
         let answer = Box::pin(async move { dispatch.answer_and_charge(begun, repeated).await });
-        if matches!(self.context.role, Role::Replica(_)) && row.is_some_and(ApiRow::survives_takeover) {
+        if self.context.is_replica() && row.is_some_and(ApiRow::survives_takeover) {
             return Ok(Box::pin(replica::outlast_role(answer)));
         }
         Ok(answer)

@@ -8,7 +8,7 @@ use super::AnswerError;
 use super::common::authorization::{TopicChecks, Verdict, take_denied};
 use super::common::topic_error;
 use super::describe_cluster::visible_operations;
-use crate::context::{Context, Role, random_topic_id, to_topic_id, to_uuid};
+use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostError;
 use crate::peers::routing::{
     BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS, TopicLayout,
@@ -92,7 +92,7 @@ pub(crate) async fn answer(
             by_name(ctx, session, &brokers, names, request.allow_auto_topic_creation).await?
         }
     };
-    let can_move = !matches!(ctx.role, Role::Single);
+    let can_move = ctx.role.is_in_cluster();
     if can_move && session.needs(Workaround::HideLeaderEpochs) {
         topics.iter_mut().flat_map(|topic| &mut topic.partitions).for_each(|one| one.leader_epoch = -1);
     }

@@ -4,7 +4,7 @@
 use super::AnswerError;
 use super::api_versions::{LEVEL_FEATURE, finalized_level, supported_levels};
 use super::common::authorization::Verdict;
-use crate::context::{Context, Role};
+use crate::context::Context;
 use crate::security::audit;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -35,8 +35,7 @@ pub(crate) async fn answer(
     request: UpdateFeaturesRequest,
     version: i16,
 ) -> Result<UpdateFeaturesResponse, AnswerError> {
-    let is_level =
-        |update: &&FeatureUpdateKey| &*update.feature == LEVEL_FEATURE && !matches!(ctx.role, Role::Single);
+    let is_level = |update: &&FeatureUpdateKey| &*update.feature == LEVEL_FEATURE && ctx.role.is_in_cluster();
     let mut others = request.feature_updates.iter().filter(|update| !is_level(update));
     if let Some(why) = others.find_map(|update| refusal(update, version)) {
         return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &why));

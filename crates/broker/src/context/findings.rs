@@ -3,7 +3,7 @@
 //! The leader sees all transactions and commits. A replica sees only the fetches of its own clients. So it sends its
 //! findings to the leader, and receives those of the whole cluster in return.
 
-use super::{Context, Role};
+use super::Context;
 use crate::host::Host;
 use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::PeerStream;
@@ -44,9 +44,9 @@ impl Context {
     /// The host is gone, or this is a replica whose leader does not answer.
     pub async fn diagnosis(&self, transactional_id: Option<&str>) -> io::Result<Diagnosis> {
         let transactional_id = transactional_id.map(str::to_owned);
-        match &self.role {
-            Role::Replica(route) => ask_leader(&self.host, route, transactional_id).await,
-            _ => diagnose(&self.host, DiagnosisRequest { findings: Vec::new(), transactional_id }).await,
+        match self.role.leader_route() {
+            Some(route) => ask_leader(&self.host, route, transactional_id).await,
+            None => diagnose(&self.host, DiagnosisRequest { findings: Vec::new(), transactional_id }).await,
         }
     }
 
@@ -59,7 +59,7 @@ impl Context {
     /// On a replica, sends the findings to the leader in the background, unless that was just done.
     pub(crate) fn report_findings_to_leader(&self) {
         let settings = self.host.settings();
-        if let Role::Replica(route) = &self.role
+        if let Some(route) = self.role.leader_route()
             && settings.doctor.take_report_turn(settings.now())
         {
             let host = self.host.clone();

@@ -10,7 +10,7 @@ use ottla_types::record::Node;
 use ottla_wire::Text;
 use std::sync::Arc;
 
-/// The part that a node plays.
+/// The part that a node plays. Every question about it is an exhaustive match, so that a new role must answer each one.
 #[derive(Clone, Debug)]
 pub(crate) enum Role {
     /// There is no cluster. The log may still name nodes, if it was restored from a bucket.
@@ -39,6 +39,14 @@ impl Role {
             Role::Replica(_) | Role::Resigned => false,
         }
     }
+
+    /// The way to the leader, if the node forwards requests to it.
+    pub(crate) fn leader_route(&self) -> Option<&Arc<LeaderRoute>> {
+        match self {
+            Role::Replica(route) => Some(route),
+            Role::Single | Role::Leader(_) | Role::Resigned => None,
+        }
+    }
 }
 
 /// Where partitions are, as Metadata shows it to a client that names no zone.
@@ -60,10 +68,7 @@ impl Context {
 
     /// Whether another node writes the log.
     pub fn is_replica(&self) -> bool {
-        match self.role {
-            Role::Replica(_) => true,
-            Role::Single | Role::Leader(_) | Role::Resigned => false,
-        }
+        self.role.leader_route().is_some()
     }
 
     /// The open connections to other nodes that carry the requests of a replica's client.

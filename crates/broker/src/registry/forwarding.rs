@@ -5,7 +5,6 @@ use super::Registry;
 use super::errors::refused;
 use super::messages::{Change, ChangeRequest, ChangeResponse};
 use super::terms::{RegistryCode, RegistryError};
-use crate::context::Role;
 use crate::peers::forwarding::{LEADER_TIMEOUT, LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
@@ -52,7 +51,7 @@ impl Registry {
     /// this node knows the level of the cluster.
     pub(super) async fn forward(&self, request: &ChangeRequest) -> ForwardOutcome {
         let failure = |error| ForwardOutcome { response: Err(error), is_repeated: false };
-        let Role::Replica(route) = &self.ctx.role else {
+        let Some(route) = self.ctx.role.leader_route() else {
             return failure(RegistryCode::Forwarding.because("this node is not following a leader"));
         };
         // A leader of an older version does not know the request.

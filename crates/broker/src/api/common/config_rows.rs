@@ -1,6 +1,6 @@
 //! Configuration as clients see it: each key with its value, the source of the value, and its synonyms.
 
-use crate::context::{Context, Role};
+use crate::context::Context;
 use crate::observe::loggers::Loggers;
 use crate::security::authorizer::{Resource, Rights};
 use ottla_core::Shard;
@@ -24,7 +24,7 @@ pub(crate) fn check_name(ctx: &Context, resource_type: i8, name: &str) -> Result
     match resource_type {
         BROKER if name.is_empty() => Ok(()),
         // The dynamic configuration of brokers is the same for all nodes. That of an absent node can still be deleted.
-        BROKER if name.parse().is_ok_and(|id: i32| id >= 0) && !matches!(ctx.role, Role::Single) => Ok(()),
+        BROKER if name.parse().is_ok_and(|id: i32| id >= 0) && ctx.role.is_in_cluster() => Ok(()),
         BROKER | BROKER_LOGGER if name.parse() != Ok(ctx.node_id) => {
             Err(format!("this is broker {}, not '{name}'", ctx.node_id))
         }

@@ -1,6 +1,6 @@
 //! Stores manual assignments of replicas. They decide only what Metadata lists.
 
-use crate::context::{Context, Role};
+use crate::context::Context;
 use crate::host::HostError;
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigTarget, TopicError};
 use ottla_wire::Text;
@@ -20,7 +20,7 @@ pub(crate) async fn declare_replicas(
     mut topics: Vec<(&Text, DeclaredReplicas)>,
 ) -> Result<(), HostError> {
     topics.retain(|(_, declared)| !declared.assignments.is_empty());
-    if topics.is_empty() || matches!(ctx.role, Role::Single) {
+    if topics.is_empty() || !ctx.role.is_in_cluster() {
         return Ok(());
     }
     let change = |(name, DeclaredReplicas { assignments, sets_factor }): (&Text, DeclaredReplicas)| {

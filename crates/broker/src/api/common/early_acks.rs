@@ -1,6 +1,6 @@
 //! Decides which permit for early acknowledgements a client can earn (T-300).
 
-use crate::context::{Context, Role};
+use crate::context::Context;
 use crate::session::{Session, Workaround};
 use ottla_core::nodes::WITNESS_LEVEL;
 use ottla_core::transactions::EarlyAckTerms;
@@ -45,7 +45,7 @@ pub(crate) fn could_help(ctx: &Context) -> bool {
 
 /// Why this broker can never have a witness, as the end of a sentence.
 fn obstacle(ctx: &Context) -> Option<String> {
-    if matches!(ctx.role, Role::Single) {
+    if !ctx.role.is_in_cluster() {
         Some("on a single broker, because no second node can hold the steps".to_owned())
     } else if ctx.host.settings().level() < WITNESS_LEVEL {
         Some(format!(

@@ -5,7 +5,6 @@ use super::serve::{finish, reply, serve};
 use super::{Call, row};
 use crate::api::metadata::on_replica::{is_faster_on_leader, needs_leader};
 use crate::api::{OnReplica, Outcome, Repeat, produce};
-use crate::context::Role;
 use crate::host::HostError;
 use crate::net::{Reply, ReplyFuture};
 use crate::observe::metrics::{count_as_wait, with_wait_timer};
@@ -106,7 +105,7 @@ async fn catch_up(call: &Call, metadata: Option<&MetadataRequest>) -> Result<boo
 
 /// Queues the request for the leader before it returns, so that requests keep their order.
 fn forward(request: &dyn AnyRequest, call: Call, frame: Bytes, action: OnReplica) -> ReplyFuture {
-    let Role::Replica(route) = &call.ctx.role else { unreachable!("only a replica forwards") };
+    let route = call.ctx.role.leader_route().expect("only a replica forwards");
     let Some(upstream) = call.session.upstream(route, call.ctx.node_id, &call.ctx.response_budget) else {
         let why = "the client switched between a password and a delegation token, and must reconnect";
         return Box::pin(std::future::ready(Reply::Close(why.to_owned())));

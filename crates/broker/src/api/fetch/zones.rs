@@ -1,6 +1,6 @@
 //! Sends a consumer with a `client.rack` to a node in its own zone (KIP-392).
 
-use crate::context::{Context, Role, to_topic_id};
+use crate::context::{Context, to_topic_id};
 use crate::fetch::reading::{PartitionRead, TopicKey};
 use crate::host::HostError;
 use crate::peers::routing::TopicLayout;
@@ -17,9 +17,7 @@ const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Whether this is a cluster node, and it and the consumer are configured with different zones.
 pub(super) fn is_elsewhere(ctx: &Context, rack: &str) -> bool {
-    !rack.is_empty()
-        && !matches!(ctx.role, Role::Single)
-        && ctx.given_settings.rack().is_some_and(|own| own != rack)
+    !rack.is_empty() && ctx.role.is_in_cluster() && ctx.given_settings.rack().is_some_and(|own| own != rack)
 }
 
 /// For each read, the node in the consumer's zone that should serve it instead.
