@@ -4,13 +4,13 @@
 use ottla_sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// Lines of one kind that are written in each [`WINDOW`].
-const MOST: u32 = 10;
+const DEFAULT_LINES_PER_WINDOW: u32 = 10;
 const WINDOW: Duration = Duration::from_secs(10);
 
 /// The limit of one kind of line.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct LogLimit {
+    lines_per_window: u32,
     state: Mutex<State>,
 }
 
@@ -22,7 +22,17 @@ struct State {
     suppressed: u64,
 }
 
+impl Default for LogLimit {
+    fn default() -> LogLimit {
+        LogLimit::new(DEFAULT_LINES_PER_WINDOW)
+    }
+}
+
 impl LogLimit {
+    pub(crate) fn new(lines_per_window: u32) -> LogLimit {
+        LogLimit { lines_per_window, state: Mutex::default() }
+    }
+
     /// Whether a line may be written now; if so, how many were suppressed since the last one that was written.
     pub(crate) fn admit(&self, now: Instant) -> Option<u64> {
         let mut state = self.state.lock();
@@ -30,7 +40,7 @@ impl LogLimit {
             state.window_start = Some(now);
             state.written_in_window = 0;
         }
-        if state.written_in_window == MOST {
+        if state.written_in_window == self.lines_per_window {
             state.suppressed += 1;
             return None;
         }

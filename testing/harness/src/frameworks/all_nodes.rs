@@ -23,8 +23,14 @@ pub(super) fn check(run: &mut Run, rounds: u32) -> Result<(), String> {
         let count = run.brokers.refused_commits()?;
         println!("crash {number} of all nodes: {count} commits refused");
         refused_ids = run.brokers.refused_ids()?;
+        let logged = refused_ids.len() - earlier.len();
+        if (logged as i64) < count {
+            return Err(format!(
+                "the brokers have refused {count} commits, but their logs name only {logged}"
+            ));
+        }
         // The findings are in the leader's memory, so the doctor knows only the refusals since the last crash.
-        diagnosis = diagnosis.and(check_diagnosis(&run.brokers, &added(&earlier, &refused_ids), count));
+        diagnosis = diagnosis.and(doctor::await_findings(&run.brokers, &added(&earlier, &refused_ids)));
         if number >= rounds && (count > 0 || !refused_ids.is_empty() || !run.brokers.has_pattern) {
             break;
         }
@@ -41,13 +47,6 @@ pub(super) fn check(run: &mut Run, rounds: u32) -> Result<(), String> {
 fn added<'a>(earlier: &[String], all: &'a [String]) -> BTreeSet<&'a str> {
     let count = |ids: &[String], id: &String| ids.iter().filter(|other| *other == id).count();
     all.iter().filter(|id| count(all, id) > count(earlier, id)).map(String::as_str).collect()
-}
-
-fn check_diagnosis(brokers: &Brokers, refused_ids: &BTreeSet<&str>, count: i64) -> Result<(), String> {
-    if count > 0 && refused_ids.is_empty() {
-        return Err(format!("the brokers have refused {count} commits, but their logs name no producer"));
-    }
-    doctor::await_findings(brokers, refused_ids)
 }
 
 /// Prints what has become of each program. Fails if one that must stay exact has not.

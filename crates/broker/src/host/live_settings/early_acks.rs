@@ -9,6 +9,8 @@ use ottla_types::record::{PermitChanged, TransactionForgotten, TransactionRecord
 use std::collections::BTreeSet;
 use std::sync::{Arc, Once};
 
+/// One crash refuses the commits of many producers at once, and the operator needs each name to check its output.
+const REFUSAL_WARNINGS_PER_WINDOW: u32 = 1000;
 /// A longer id is never selected, which bounds the time of a match.
 const MAX_ID_BYTES: usize = 1000;
 
@@ -28,7 +30,7 @@ impl EarlyAcks {
         EarlyAcks {
             pattern: Mutex::default(),
             warning: Once::new(),
-            refusal_warnings: LogLimit::default(),
+            refusal_warnings: LogLimit::new(REFUSAL_WARNINGS_PER_WINDOW),
             holders: Mutex::new(shard.transactions().permit_holders().map(str::to_owned).collect()),
             witness: Mutex::new(shard.transactions().witness().map(|witness| witness.node_id)),
         }
