@@ -302,7 +302,12 @@ impl Producer {
         let version = if self.second { 5 } else { self.client.random.within(0..5) as i16 };
         let care = if self.second { Care::Ghost } else { Care::Strict };
         let settled = self.client.settle(&request, version, care, self.until()).await;
-        let settled = settled.map_err(|NoAnswer { doubt }| Trouble::Over { doubt })?;
+        let mut settled = settled.map_err(|NoAnswer { doubt }| Trouble::Over { doubt })?;
+        if commit && settled.answer.error_code == 0 && self.misses_commit_response().await {
+            let retried = self.client.settle(&request, version, care, self.until()).await;
+            settled = retried.map_err(|_| Trouble::Over { doubt: true })?;
+            settled.doubt = true;
+        }
         let answer = settled.answer;
         match ErrorCode(answer.error_code) {
             ErrorCode::NONE if commit => self.early.confirm(&self.client.world),

@@ -4,10 +4,10 @@
 //! is refused, and each acknowledged record keeps its offset. Otherwise the checker still demands whole transactions.
 
 use super::{Producer, Trouble};
-use crate::client::{Care, PATIENCE};
-use crate::world::{World, count};
+use crate::client::{Care, Client, PATIENCE};
+use crate::world::{World, count, rest};
 use ottla_checker::{OpId, Value};
-use ottla_wire::messages::ApiVersionsRequest;
+use ottla_wire::messages::{AddOffsetsToTxnRequest, ApiVersionsRequest};
 
 #[derive(Default)]
 pub(super) struct EarlyAcks {
@@ -54,6 +54,33 @@ impl Producer {
         };
         // After a lost connection the commit comes from an unknown library, which is worth testing too.
         let _ = self.client.ask(&request, 3, Care::Strict, PATIENCE).await;
+    }
+
+    /// Sometimes ignores the response to a commit at version 1, and waits before the retry. The network alone rarely
+    /// puts a crash between the two, where the retry looks like the commit of a lost transaction.
+    pub(super) async fn misses_commit_response(&mut self) -> bool {
+        if self.second || !self.may_lose_steps() || !self.client.random.per_mille(50) {
+            return false;
+        }
+        if self.client.random.per_mille(300) {
+            self.deliver_late_step().await;
+        }
+        rest(&mut self.client.random, 2500).await;
+        true
+    }
+
+    /// A step of the committed transaction arrives once more, on a connection that the producer has given up.
+    async fn deliver_late_step(&mut self) {
+        let name = format!("{} (late)", self.client.name);
+        let mut abandoned = Client::new(&self.client.world, name, self.client.random.fork());
+        let request = AddOffsetsToTxnRequest {
+            transactional_id: self.id.as_str().into(),
+            producer_id: self.producer,
+            producer_epoch: self.epoch,
+            group_id: "late".into(),
+            ..Default::default()
+        };
+        let _ = abandoned.ask(&request, 3, Care::Strict, PATIENCE).await;
     }
 
     /// Whether a whole transaction may be lost, so that the end of one is fenced. That must not happen to Java.
