@@ -13,8 +13,8 @@ const COMPARISONS: &[(Side, &[Side])] = &[
     (OttlaMemory, &[Kfake]),
     (OttlaBucket, &[OttlaDisk]),
     (OttlaCluster, &[KafkaCluster]),
-    (BucketEarly, &[Bucket, Limit]),
-    (WalEarly, &[Wal]),
+    (BucketEarly, &[Bucket, Limit, OtherBucketEarly]),
+    (WalEarly, &[Wal, OtherWalEarly]),
     (OtherDisk, &[OttlaDisk]),
     (OtherOs, &[OttlaOs]),
 ];

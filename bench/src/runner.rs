@@ -40,7 +40,7 @@ pub(crate) struct Selection {
     /// Half the size of the data of `backlog`.
     #[arg(long, default_value_t = 1000)]
     megabytes: u64,
-    /// Also measure this build of Ottla, as the sides other-disk and other-os.
+    /// Also measure this build of Ottla, as the sides whose names begin with other-.
     #[arg(long, value_name = "PROGRAM")]
     other: Option<PathBuf>,
     /// Measure Ottla, the load and kfake below target as they are, without building them.
@@ -243,7 +243,7 @@ impl<'a> Runner<'a> {
         let megabytes = self.selection.megabytes;
         match work {
             Work::Start(start) => self.starts.measure(start, side, other),
-            Work::Pipeline(work) => self.pipelines.measure(work, side, millis),
+            Work::Pipeline(work) => self.pipelines.measure(work, side, other, millis),
             Work::Fleet(fleet) => measure::fleet::measure(fleet),
             Work::Traffic(traffic) => measure::fleet::traffic::measure(traffic, side),
             Work::Cluster(work) => self.clusters.measure(work, side, millis),

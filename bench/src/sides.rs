@@ -36,6 +36,10 @@ pub(crate) enum Side {
     OtherDisk,
     /// The build of Ottla that --other names, from the page cache
     OtherOs,
+    /// The build of Ottla that --other names, as bucket-early
+    OtherBucketEarly,
+    /// The build of Ottla that --other names, as wal-early
+    OtherWalEarly,
     /// kfake, the broker for tests of franz-go, in memory
     Kfake,
 }
@@ -52,7 +56,7 @@ impl Side {
     }
 
     pub(crate) fn is_other(self) -> bool {
-        matches!(self, Side::OtherDisk | Side::OtherOs)
+        matches!(self, Side::OtherDisk | Side::OtherOs | Side::OtherBucketEarly | Side::OtherWalEarly)
     }
 
     /// The same promise by the build that --other names.
@@ -60,6 +64,8 @@ impl Side {
         match self {
             Side::OttlaDisk => Some(Side::OtherDisk),
             Side::OttlaOs => Some(Side::OtherOs),
+            Side::BucketEarly => Some(Side::OtherBucketEarly),
+            Side::WalEarly => Some(Side::OtherWalEarly),
             _ => None,
         }
     }

@@ -12,6 +12,7 @@ use ottla_harness::e2e::clients;
 use ottla_harness::launch::postgres::Pair;
 use ottla_harness::launch::{Node, Program, cluster, kafka, ottla};
 use ottla_harness::{files, process};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -39,9 +40,18 @@ pub(crate) struct Pipelines {
 }
 
 impl Pipelines {
-    pub(crate) fn measure(&mut self, work: PipelineWork, side: Side, millis: u64) -> Result<Sample, String> {
-        let deployment =
-            self.kafka.take().filter(|_| side.is_kafka()).map_or_else(|| Deployment::start(side), Ok)?;
+    pub(crate) fn measure(
+        &mut self,
+        work: PipelineWork,
+        side: Side,
+        other: Option<&Path>,
+        millis: u64,
+    ) -> Result<Sample, String> {
+        let deployment = self
+            .kafka
+            .take()
+            .filter(|_| side.is_kafka())
+            .map_or_else(|| Deployment::start(side, other), Ok)?;
         let mut client = match work.client {
             Client::Java => self.java.take().map_or_else(start_java, Ok)?,
             Client::Librdkafka => start_librdkafka()?,
@@ -95,15 +105,20 @@ struct Deployment {
 }
 
 impl Deployment {
-    fn start(side: Side) -> Result<Deployment, String> {
+    fn start(side: Side, other: Option<&Path>) -> Result<Deployment, String> {
+        let other_binary = || other.map(Path::to_owned).ok_or("the other build needs --other");
         match side {
-            Side::Bucket | Side::BucketEarly | Side::Wal | Side::WalEarly => Deployment::start_cluster(side),
-            _ => Deployment::start_broker(side),
+            Side::Bucket | Side::BucketEarly | Side::Wal | Side::WalEarly => {
+                Deployment::start_cluster(side, ottla::binary())
+            }
+            Side::OtherBucketEarly => Deployment::start_cluster(Side::BucketEarly, other_binary()?),
+            Side::OtherWalEarly => Deployment::start_cluster(Side::WalEarly, other_binary()?),
+            _ => Deployment::start_broker(side, other),
         }
     }
 
-    fn start_broker(side: Side) -> Result<Deployment, String> {
-        let mut node = brokers::node(side, None, &side.to_string())?;
+    fn start_broker(side: Side, other: Option<&Path>) -> Result<Deployment, String> {
+        let mut node = brokers::node(side, other, &side.to_string())?;
         node.flags.push("--http=off".to_owned());
         if side == Side::Limit {
             let proxy =
@@ -120,12 +135,12 @@ impl Deployment {
         })
     }
 
-    fn start_cluster(side: Side) -> Result<Deployment, String> {
+    fn start_cluster(side: Side, binary: PathBuf) -> Result<Deployment, String> {
         let folder = files::fresh_folder(&format!("bench/{side}"))?;
         let store = MemoryStore::start(STORE_DELAY).map_err(|error| error.to_string())?;
         let database =
             matches!(side, Side::Wal | Side::WalEarly).then(|| Pair::start(&folder)).transpose()?;
-        let mut nodes = cluster::nodes(&Program::Ottla(ottla::binary()), &folder, store.port)?;
+        let mut nodes = cluster::nodes(&Program::Ottla(binary), &folder, store.port)?;
         if let Some(pair) = &database {
             cluster::use_postgres(&mut nodes, pair);
         }
