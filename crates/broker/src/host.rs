@@ -12,6 +12,7 @@ pub(crate) mod doctor;
 mod driven;
 mod erasure;
 mod events;
+mod fencing;
 mod following;
 mod former_leaders;
 mod history;

@@ -3,6 +3,7 @@
 pub(crate) mod backup;
 pub(crate) mod bucket;
 pub(crate) mod cost;
+pub(crate) mod fenced;
 pub(crate) mod history;
 pub(crate) mod log;
 pub(crate) mod restore;

@@ -10,6 +10,7 @@ mod command;
 mod common_protocols;
 mod consumer;
 mod epochs;
+mod eviction;
 mod fencing;
 mod group;
 mod invariants;

@@ -47,4 +47,4 @@ pub use hash::offsets_partition;
 pub use input::{Command, Input};
 pub use memory::{NoMemory, StateBytes};
 pub use refusal::{Facts, Refusal, Rejection};
-pub use shard::{Shard, SnapshotPiece};
+pub use shard::{FencedClients, Shard, SnapshotPiece};

@@ -14,6 +14,7 @@ mod command;
 mod configure;
 mod copy;
 mod delete;
+mod ids;
 mod lists;
 mod memory;
 pub mod names;

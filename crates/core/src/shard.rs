@@ -2,11 +2,13 @@
 
 mod changes;
 mod early_acks;
+mod fencing;
 mod hidden_topics;
 mod invariants;
 mod retention;
 mod snapshot;
 
+pub use fencing::FencedClients;
 pub use snapshot::SnapshotPiece;
 
 use crate::acls::Acls;

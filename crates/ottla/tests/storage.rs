@@ -11,5 +11,6 @@ mod monitoring;
 mod places;
 mod probe;
 mod protection;
+mod recoveries;
 mod takeover;
 mod world;

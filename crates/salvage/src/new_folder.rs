@@ -8,7 +8,7 @@ use crate::SalvageError;
 use crate::batch::read;
 use crate::remaining::Remaining;
 use ottla_store::inspect::Folder;
-use ottla_store::{Callbacks, DiskMedium, Log, LogFailure, Medium, Options, PartEnd, RunError};
+use ottla_store::{Callbacks, DiskMedium, Log, LogFailure, Medium, Options, PartEnd, RunError, mark_as_copy};
 use ottla_types::record::{
     BatchAppended, BatchPlace, BatchesRestored, LogRecord, OffsetRecord, PartitionRecord, RunPart,
     StoredBatch,
@@ -90,7 +90,9 @@ fn create(to: &Path) -> Result<DiskMedium, SalvageError> {
     if std::fs::read_dir(to).is_ok_and(|mut names| names.next().is_some()) {
         return Err(SalvageError::NotEmpty { folder: to.display().to_string() });
     }
-    Ok(DiskMedium::open(to)?)
+    let medium = DiskMedium::open(to)?;
+    mark_as_copy(&medium)?;
+    Ok(medium)
 }
 
 fn write_error(failure: LogFailure) -> SalvageError {

@@ -16,7 +16,9 @@ use crate::options::{BucketOptions, Callbacks, Options};
 use crate::read_ahead::ReadAhead;
 use crate::reader::LogReader;
 use crate::recovery::{BucketScan, ReplayItem, StoppedLog};
-use crate::remote::{BucketBlobs, BucketIdentity, Epoch, IMPORT_SLOTS, RUNS_PER_EPOCH, Remote, Usage};
+use crate::remote::{
+    BucketBlobs, BucketIdentity, Epoch, IMPORT_SLOTS, RUNS_PER_EPOCH, Remote, Usage, create_or_read,
+};
 use crate::runs::{RunError, RunFiles};
 use crate::stats::LogStats;
 use bytes::Bytes;
@@ -26,6 +28,7 @@ use ottla_disk_format::run::RunRow;
 use ottla_disk_format::slots::{Claim, LOG_FOLDER, Seal, Slot, WriteOutcome};
 use ottla_disk_format::snapshot::{ChunkWriter, SNAPSHOT_FORMAT, SnapshotHeader};
 use ottla_disk_format::{BLOCK, GROUP_HEADER, Geometry, GroupHeader, Identity, seal_group};
+use ottla_types::Millis;
 use ottla_types::record::LogRecord;
 use std::collections::BTreeSet;
 use std::io;
@@ -34,6 +37,9 @@ use std::sync::Arc;
 const CHUNK_BYTES: usize = 8 << 20;
 /// Each has a chunk and the buffer of its upload in memory.
 const PARALLEL_RUNS: usize = 4;
+
+/// The object of [`BucketImport::first_choice`].
+const CHOICE_KEY: &str = "import";
 
 const IN_USE: OpenError = OpenError::Refused("the bucket already holds a log: choose an empty prefix");
 const OTHER_SOURCE: OpenError = OpenError::Refused(
@@ -78,6 +84,19 @@ impl BucketImport {
         reserve(&epoch, &blobs)?;
         let reader = joint_reader(&source, &runs, &epoch, &blobs);
         Ok(BucketImport { source, runs, epoch, blobs, reader })
+    }
+
+    /// Returns the time and the random number that the first attempt has proposed. A repetition must use the same ones,
+    /// or its state would differ from what is already stored.
+    ///
+    /// # Errors
+    /// The bucket fails, or has other content.
+    pub fn first_choice(&self, now: Millis, nonce: u64) -> Result<(Millis, u64), OpenError> {
+        let proposal = Bytes::from([now.0.to_le_bytes(), nonce.to_le_bytes()].concat());
+        match create_or_read(&self.epoch.client, CHOICE_KEY, &proposal)?.as_chunks::<8>() {
+            (&[time, nonce], []) => Ok((Millis(i64::from_le_bytes(time)), u64::from_le_bytes(nonce))),
+            _ => Err(OTHER_SOURCE),
+        }
     }
 
     /// Reads the segments of the source, and reads and writes the runs of the bucket.

@@ -7,6 +7,8 @@ pub(crate) const IDENTITY: &str = "identity";
 pub(crate) const ARCHIVED: &str = "archived";
 /// Records where a backup ends. It is removed when a broker starts on the backup.
 pub(crate) const BACKUP_END: &str = "backup";
+/// An empty file that marks a copy on which no broker has served yet.
+pub(crate) const COPY_MARK: &str = "copied";
 /// A file that holds space for snapshots.
 pub(crate) const RESERVE: &str = "reserve";
 /// A file that holds space for copying the live batches out of one segment.
@@ -81,6 +83,7 @@ pub(crate) struct Listing {
     pub(crate) identity: bool,
     pub(crate) is_archived: bool,
     pub(crate) has_backup_end: bool,
+    pub(crate) has_copy_mark: bool,
 }
 
 impl Listing {
@@ -93,6 +96,8 @@ impl Listing {
                 listing.is_archived = true;
             } else if name == BACKUP_END {
                 listing.has_backup_end = true;
+            } else if name == COPY_MARK {
+                listing.has_copy_mark = true;
             } else if name == IDENTITY {
                 listing.identity = true;
             } else if let Some(found) = number(&name, "segment-") {
@@ -112,6 +117,11 @@ impl Listing {
             }
         }
         listing
+    }
+
+    /// Whether the original of this directory may have gone further.
+    pub(crate) fn is_copy(&self) -> bool {
+        self.has_copy_mark || self.has_backup_end
     }
 
     /// Whether there is neither a segment nor a snapshot nor a run.

@@ -109,6 +109,8 @@ pub struct Options {
     pub is_offline: bool,
     /// The random number (log id) of a new folder, for reproducible runs; `None` for a random one.
     pub log_id: Option<u64>,
+    /// The same for [`crate::CopyMark::nonce`].
+    pub copy_nonce: Option<u64>,
 }
 
 impl Options {
@@ -126,6 +128,7 @@ impl Options {
             read_ahead_threads: 2,
             is_offline: false,
             log_id: None,
+            copy_nonce: None,
         }
     }
 

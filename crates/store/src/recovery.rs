@@ -27,13 +27,14 @@ pub use stopped::StoppedLog;
 use crate::backup_end;
 use crate::blob::{BlobStore, FileBlobs};
 use crate::closed_end;
+use crate::copy_mark::CopyMark;
 use crate::error::{LogFailure, OpenError};
 use crate::group_store::GroupStore;
 use crate::history::{History, read_manifest};
 use crate::log::{EntryRange, Log};
 use crate::log_core::{GroupChain, LogCore, OpenGroup, State, Storage};
 use crate::medium::Medium;
-use crate::names::{BACKUP_END, Listing, segment_name, snapshot_name};
+use crate::names::{Listing, segment_name, snapshot_name};
 use crate::options::{Callbacks, Location, Options};
 use crate::read_ahead::ReadAhead;
 use crate::remote::{Archive, BucketBlobs, Epoch, Remote};
@@ -94,6 +95,8 @@ pub struct OpenLog {
     pub log: Log,
     /// What the recovery did.
     pub recovery: RecoveryReport,
+    /// Set if the data directory is a copy on which no broker has served yet.
+    pub copy_mark: Option<CopyMark>,
 }
 
 /// What a recovery did.
@@ -179,10 +182,6 @@ fn open_folder(
     let snapshots = find_newest(&blobs, &identity, listing.snapshots.iter().copied())?;
     let files = SegmentFiles::new(Arc::clone(&medium), identity, &listing);
     let recovery = recover(files, &listing, snapshots, options.threads, replay)?;
-    if listing.has_backup_end {
-        let removed = medium.remove(BACKUP_END).and_then(|()| medium.sync_names());
-        removed.map_err(OpenError::medium(BACKUP_END, "removing"))?;
-    }
     begin(recovery, &listing, options, callbacks, None)
 }
 
@@ -352,6 +351,7 @@ fn begin(
     callbacks: Callbacks,
     archive: Option<(Arc<Epoch>, BucketBlobs, Chain)>,
 ) -> Result<OpenLog, OpenError> {
+    let copy_mark = CopyMark::of(&scan.files.medium, listing, &options)?;
     scan.make_durable()?;
     closed_end::remove(&*scan.files.medium, listing)?;
     let identity = scan.files.identity;
@@ -374,7 +374,7 @@ fn begin(
     };
     let storage = storage(identity, listing, groups, blobs, remote);
     let log = start(options, callbacks, stats, storage, &scan.chain, snapshot_state(listing, &skipped))?;
-    Ok(OpenLog { log, recovery })
+    Ok(OpenLog { log, recovery, copy_mark })
 }
 
 fn storage(

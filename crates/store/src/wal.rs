@@ -18,7 +18,7 @@ pub use remaining::{LogSource, RemainingLog, remaining_log};
 pub use remains::BucketRemains;
 
 use crate::error::OpenError;
-use bytes::Bytes;
+use crate::remote::create_or_read;
 use ottla_bucket::{Client, SplitBucket, WalStore};
 use ottla_disk_format::slots::{Fence, LOG_FOLDER, Slot, WAL_KEY};
 use std::io;
@@ -166,14 +166,4 @@ fn fence_bucket(
         ask_wal(bucket, wal, || wal.remove(new_id))?;
     }
     Ok(found)
-}
-
-/// Returns the bytes that the key has afterwards.
-fn create_or_read(client: &Client, key: &str, bytes: &Bytes) -> io::Result<Bytes> {
-    client.retry(|bucket| match bucket.create(key, bytes)? {
-        ottla_bucket::Creation::Created => Ok(bytes.clone()),
-        ottla_bucket::Creation::Exists => bucket
-            .get(key, None)?
-            .ok_or_else(|| io::Error::other(format!("the object `{key}` cannot be created"))),
-    })
 }

@@ -8,7 +8,7 @@ use ottla_broker::host::{
 use ottla_core::config::Settings;
 use ottla_core::partitions::Isolation;
 use ottla_store::{HistoryReader, MemoryMedium, Options};
-use ottla_types::record::{LogRecord, OffsetRecord, TransactionRecord};
+use ottla_types::record::{LogRecord, OffsetRecord, RegistryRecord};
 use ottla_types::{Millis, ProducerId, TopicPartition};
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -130,7 +130,7 @@ impl Past {
     fn check_copy(&self, state: PastState<'_>, sample: &Sample) -> Result<usize, Box<dyn Error>> {
         let folder = Arc::new(MemoryMedium::new());
         let has_objects = state.shard().partitions().object_bytes() > 0;
-        let aborts = state.restore(folder.clone(), sample.time)?.len();
+        let aborts = state.restore(folder.clone(), sample.time)?.aborted.len();
         let options = HostOptions {
             settings: Settings::default(),
             log: Options::memory(),
@@ -140,8 +140,10 @@ impl Past {
         let copy = drive(folder, options, sample.time)?;
         let shard = copy.shard();
         let stays = |row: &&LogRecord| match row {
-            LogRecord::Transactions(TransactionRecord::ProducerIdsReserved(_)) => false,
-            LogRecord::Transactions(_) | LogRecord::Offsets(OffsetRecord::StagedRestored(_)) => aborts == 0,
+            // The clients are fenced, which the seeds with recoveries check.
+            LogRecord::Transactions(_) | LogRecord::Groups(_) => false,
+            LogRecord::Registry(RegistryRecord::ContextRestored(_)) => false,
+            LogRecord::Offsets(OffsetRecord::StagedRestored(_)) => aborts == 0,
             LogRecord::Partitions(_) => aborts == 0 && !has_objects,
             _ => true,
         };

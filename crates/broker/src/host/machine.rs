@@ -5,6 +5,7 @@ use super::clock::ConfirmedOffset;
 use super::deferred::DeferredCommands;
 use super::erasure::Erasure;
 use super::events::EventLog;
+use super::fencing::begin_on_copy;
 use super::history::HistoryTimer;
 use super::housekeeping::Housekeeping;
 use super::import::check_servable;
@@ -77,9 +78,12 @@ pub(super) fn prepare(
     wakeup: Wakeup,
 ) -> Result<Ready, OpenError> {
     let (mailbox, inbox) = mailbox(wakeup);
-    let OpenLog { log, recovery: recovered } = open(&mut shard, log_callbacks(&mailbox))?;
+    let OpenLog { mut log, recovery: recovered, copy_mark } = open(&mut shard, log_callbacks(&mailbox))?;
     if !options.log.is_offline {
         check_servable(&shard)?;
+        if let Some(mark) = copy_mark {
+            begin_on_copy(&mut shard, &mut log, now(), mark)?;
+        }
     }
     let protections = match options.log.is_offline || log.is_in_memory() {
         true => ProtectionTimer::default(),

@@ -1,16 +1,16 @@
 //! The records that end a log which has lost its newest part: `ottla wal recover`.
 //!
-//! Clients and nodes may have got numbers from the lost part, and a producer may be in the middle of a transaction
-//! whose first records are gone. So no number is used again, and no producer can continue a transaction.
+//! The clients are fenced as after any recovery. The bucket may also hold data objects of the lost part, so their
+//! numbers are skipped too.
 
-use super::past_state::{abort_transactions, append};
+use super::fencing::{append, fence_clients};
 use super::replica::replay;
 use ottla_core::config::Settings;
 use ottla_core::nodes::DATA_OBJECTS_LEVEL;
 use ottla_core::partitions::Partition;
-use ottla_core::{Effects, Shard};
+use ottla_core::{FencedClients, Shard};
 use ottla_store::{BucketOptions, Callbacks, Location, Log, OpenError, Options, ReplayItem};
-use ottla_types::record::{LogRecord, ObjectsReserved, PartitionRecord, TransactionForgotten};
+use ottla_types::record::{LogRecord, ObjectsReserved, PartitionRecord};
 use ottla_types::{Millis, ObjectAddress};
 use std::io;
 
@@ -22,15 +22,17 @@ const SKIPPED_OBJECTS: u64 = 1 << 30;
 pub struct RecoveredLog {
     /// See [`LastWrite`].
     pub last_write: Option<Millis>,
-    /// The transactional ids whose transactions were open at its end.
-    pub aborted: Vec<String>,
+    /// The clients that were at work at its end.
+    pub fenced: FencedClients,
 }
 
-/// Opens the log of a stopped cluster, and ends what was in progress. `now` is the wall time.
+/// Opens the log of a stopped cluster, and ends what was in progress. `now` is the wall time, and the nonce of
+/// `bucket` must be random.
 ///
 /// # Errors
 /// The bucket fails, or the log is damaged.
 pub fn end_recovered_log(bucket: BucketOptions, now: Millis) -> Result<RecoveredLog, OpenError> {
+    let nonce = bucket.nonce;
     let mut shard = Shard::new(Settings::default());
     let mut last_write = LastWrite::default();
     let options = Options { threads: false, is_offline: true, ..Options::disk() };
@@ -40,21 +42,13 @@ pub fn end_recovered_log(bucket: BucketOptions, now: Millis) -> Result<Recovered
     })?
     .log;
     let last_write = last_write.time(&shard);
-    let aborted = abort_transactions(&mut shard, &mut log, now)?;
-    let mut effects = Effects::default();
-    // A higher epoch would not fence a producer that has raised its own in the lost part.
-    for transaction in shard.transactions().iter() {
-        effects
-            .append(TransactionForgotten { transactional_id: transaction.state().transactional_id.clone() });
-    }
+    let fenced = fence_clients(&mut shard, &mut log, now, nonce)?;
     if shard.nodes().level() >= DATA_OBJECTS_LEVEL {
-        effects.append(ObjectsReserved {
-            next: (shard.needed_objects().next + SKIPPED_OBJECTS).min(ObjectAddress::NUMBERS),
-        });
+        let next = (shard.needed_objects().next + SKIPPED_OBJECTS).min(ObjectAddress::NUMBERS);
+        append(&mut log, &ObjectsReserved { next }.into())?;
     }
-    append(&mut effects, &mut shard, &mut log)?;
     log.close().map_err(|failure| OpenError::Bucket(io::Error::other(failure)))?;
-    Ok(RecoveredLog { last_write, aborted })
+    Ok(RecoveredLog { last_write, fenced })
 }
 
 /// Finds the time at which the newest record of a log was written.

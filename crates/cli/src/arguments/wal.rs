@@ -56,7 +56,7 @@ impl WalFlags {
     }
 }
 
-pub(crate) fn new_wal_id() -> Result<u64, Failure> {
+pub(crate) fn random_number() -> Result<u64, Failure> {
     getrandom::u64()
         .map_err(|error| Failure::new(format!("cannot get random bytes from the operating system: {error}")))
 }

@@ -1,18 +1,21 @@
 //! `ottla import folder`: the data of a single broker becomes the bucket of a cluster.
 
-use crate::arguments::wal::{WalFlags, new_wal_id};
+use crate::arguments::position::now_ms;
+use crate::arguments::wal::{WalFlags, random_number};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags, counted};
 use crate::output::progress::Progress;
 use crate::storage::bucket::client;
+use crate::storage::fenced;
 use bytesize::ByteSize;
 use ottla_broker::host::{export_segments, replay};
 use ottla_bucket::{Client, Probe};
-use ottla_core::Shard;
 use ottla_core::config::Settings;
 use ottla_core::nodes::MAX_LEVEL;
+use ottla_core::{FencedClients, RecordPosition, Shard};
 use ottla_disk_format::run::RunRow;
 use ottla_store::{BucketImport, DiskMedium, OpenError, StoppedLog, WalAccess};
+use ottla_types::Millis;
 use ottla_types::record::{LevelRaised, LogRecord, SnapshotUnit, TransactionRecord};
 use serde::Serialize;
 use serde_json::json;
@@ -28,6 +31,9 @@ const PIECE_ROWS: usize = 4096;
 /// Everything in the source is copied to the bucket with the same offsets: records, groups, producers, open
 /// transactions, users, schemas and dynamic configuration. The source is never modified. No node can start on the
 /// bucket until the copy is complete and verified. If the command is interrupted, run it again.
+///
+/// A backup, the result of `ottla restore` and an archive may lack the latest writes, so their open transactions are
+/// aborted and their groups rejoin.
 #[derive(clap::Args)]
 pub(crate) struct ImportFolder {
     /// A data directory or a backup, or the bucket (s3://, gs:// or az://) of an archive whose data directory is lost.
@@ -61,6 +67,8 @@ struct ClusterContents<'a> {
     open_transactions: usize,
     users: usize,
     schemas: usize,
+    aborted_transactions: &'a [String],
+    emptied_groups: &'a [String],
 }
 
 impl ImportFolder {
@@ -70,16 +78,18 @@ impl ImportFolder {
         let source =
             self.read_source(&mut shard).map_err(|failure| failure.within(&self.source.to_string_lossy()))?;
         Probe::SHORT.run(&target, &[]).map_err(|error| self.bucket_failure(error))?;
-        let access = WalAccess::Write { new_id: new_wal_id()? };
+        let access = WalAccess::Write { new_id: random_number()? };
         let target = self.wal.attach(&target, self.bucket_endpoint.as_deref(), access)?;
         let runs = shard.partitions().runs().map(|(run, _)| run).collect();
+        let may_lack_end = source.may_lack_end();
         let import =
             BucketImport::begin(source, runs, &target).map_err(|error| self.bucket_failure(error))?;
         keep_protections(&mut shard);
         copy(&import, &mut shard)?;
+        let fenced = may_lack_end.then(|| fence_clients(&import, &mut shard)).transpose()?;
         let bytes = verify(&import, &shard).map_err(unfinished)?;
         import.finish(cluster_rows(&shard)).map_err(unfinished)?;
-        self.report(&shard, bytes, out)
+        self.report(&shard, bytes, fenced.as_ref(), out)
     }
 
     fn client(&self, url: &str) -> Result<Client, Failure> {
@@ -114,7 +124,13 @@ impl ImportFolder {
         Ok(log)
     }
 
-    fn report(&self, shard: &Shard, bytes: u64, out: &mut Out) -> Result<(), Failure> {
+    fn report(
+        &self,
+        shard: &Shard,
+        bytes: u64,
+        fenced: Option<&FencedClients>,
+        out: &mut Out,
+    ) -> Result<(), Failure> {
         let contents = ClusterContents {
             bucket: &self.bucket,
             level: MAX_LEVEL,
@@ -124,6 +140,8 @@ impl ImportFolder {
             open_transactions: shard.transactions().open_count(),
             users: shard.users().all().count(),
             schemas: shard.registry().counts().schemas,
+            aborted_transactions: fenced.map_or(&[], |fenced| &fenced.aborted),
+            emptied_groups: fenced.map_or(&[], |fenced| &fenced.groups),
         };
         if self.output.is_json() {
             return Ok(out.json(&json!(contents))?);
@@ -136,6 +154,9 @@ impl ImportFolder {
             counted(contents.schemas, "schema"),
         ];
         out.line(format!("copied and verified {}: {}", ByteSize(bytes), counts.join(", ")))?;
+        if let Some(fenced) = fenced {
+            out.line(format!("the source may lack the latest writes: {}", fenced::report(fenced)))?;
+        }
         let endpoint = self.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {url}"));
         Ok(out.line(format!(
             "start each node with the broker's settings and: ottla serve --bucket {}{}{}",
@@ -166,6 +187,13 @@ fn copy(import: &BucketImport, shard: &mut Shard) -> Result<(), Failure> {
     let advance = |bytes| progress.advance(bytes);
     import.copy_runs(&advance).map_err(unfinished)?;
     export_segments(shard, &import.reader(), &advance).map_err(interrupted)
+}
+
+/// The records go into no log, because the snapshot of the new cluster has their effect.
+fn fence_clients(import: &BucketImport, shard: &mut Shard) -> Result<FencedClients, Failure> {
+    let (now, nonce) = import.first_choice(Millis(now_ms()), random_number()?).map_err(unfinished)?;
+    let end = import.reader().durable();
+    shard.fence_clients(now, nonce, &mut |_| Ok(RecordPosition { position: end, payload: end }))
 }
 
 /// A folder from `ottla restore` may have its retention only among the settings of its former cluster.

@@ -14,7 +14,8 @@ use std::sync::Arc;
 /// Back up the data directory of a running or stopped broker, and verify the copy.
 ///
 /// The backup contains everything that was acknowledged before the command started. To restore it, start a broker on it
-/// with --data. A running broker keeps serving, but does not free disk space while the files are being copied.
+/// with --data; that start aborts open transactions and makes groups rejoin. A running broker keeps serving, but does
+/// not free disk space while the files are being copied.
 #[derive(clap::Args)]
 pub(crate) struct Backup {
     /// A new or empty directory for the backup.
@@ -58,9 +59,12 @@ impl Backup {
     }
 }
 
+/// The first broker on it fences the clients of the original, however complete the copy is.
 pub(super) fn new_folder(folder: &Path) -> Result<DiskMedium, Failure> {
     check_is_empty(folder)?;
-    Ok(DiskMedium::open(folder)?)
+    let medium = DiskMedium::open(folder)?;
+    ottla_store::mark_as_copy(&medium)?;
+    Ok(medium)
 }
 
 pub(super) fn check_is_empty(folder: &Path) -> Result<(), Failure> {

@@ -1,17 +1,18 @@
 //! `ottla restore`: a data folder from a bucket, or from an instant in the history of a folder or a bucket.
 
 use super::backup::{check_is_empty, complete, new_folder};
+use super::fenced::{forecast, report};
 use super::source::{Source, parse_point, point_text};
 use crate::arguments::position::{now_ms, time_text};
 use crate::failure::Failure;
-use crate::output::out::{Out, OutputFlags, counted};
+use crate::output::out::{Out, OutputFlags};
 use crate::output::progress::Progress;
 use crate::output::terminal::say;
 use bytesize::ByteSize;
 use ottla_broker::host::{LastWrite, PastState, RestorePoint, Timeline, import_data_objects, replay};
 use ottla_bucket::Client;
-use ottla_core::Shard;
 use ottla_core::config::Settings;
+use ottla_core::{FencedClients, Shard};
 use ottla_import::{MissingOffsets, RemainsReport, import_remains};
 use ottla_node::Config;
 use ottla_store::Restore;
@@ -25,6 +26,8 @@ use std::sync::atomic::Ordering::Relaxed;
 ///
 /// The source is not modified, and may be in use by a broker. If copying a bucket takes longer than that broker's
 /// ottla.bucket.delete.delay.ms, an object may be deleted before it is copied, in which case the command fails.
+///
+/// The first start on the copy aborts open transactions and makes groups rejoin.
 #[derive(clap::Args)]
 pub(crate) struct RestoreCommand {
     #[command(flatten)]
@@ -46,6 +49,14 @@ pub(crate) struct RestoreCommand {
     output: OutputFlags,
 }
 
+/// What a copy of a bucket has.
+struct CopiedLog {
+    bytes: u64,
+    /// The time of the newest record.
+    last_write: Option<Millis>,
+    fenced: FencedClients,
+}
+
 impl RestoreCommand {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         if let Some(point) = self.until {
@@ -61,7 +72,7 @@ impl RestoreCommand {
         check_is_empty(&self.target)?;
         let begun = Millis(now_ms());
         let Some((client, may_be_short)) = self.source.log()? else { return self.salvage(out).await };
-        let (bytes, last_write) =
+        let CopiedLog { bytes, last_write, fenced } =
             self.copy(&client).map_err(|failure| match may_be_short && client.bucket.has_wal() {
                 true => failure.also(
                     "The WAL is too old for this bucket; use --without-wal to recover what is in the bucket.",
@@ -77,8 +88,15 @@ impl RestoreCommand {
         }
         if self.output.is_json() {
             let last_write = last_write.map(|time| time_text(time.0));
-            return Ok(out.json(&json!({ "folder": target, "bytes": bytes, "last_write": last_write }))?);
+            return Ok(out.json(&json!({
+                "folder": target,
+                "bytes": bytes,
+                "last_write": last_write,
+                "aborted_transactions": fenced.aborted,
+                "emptied_groups": fenced.groups,
+            }))?);
         }
+        out.line(forecast(&fenced))?;
         let archive =
             if self.resume { format!(" --bucket {} --archive", self.source.place) } else { String::new() };
         Ok(out
@@ -94,7 +112,7 @@ impl RestoreCommand {
         let position = position.map_err(|error| self.source.explain(error, point.time))?;
         let state = PastState::replay(&history, position)?;
         let replayed = progress.counter().load(Relaxed);
-        let aborted = state.restore(Arc::new(new_folder(&self.target)?), point.time)?;
+        let fenced = state.restore(Arc::new(new_folder(&self.target)?), point.time)?;
         let bytes = progress.counter().load(Relaxed) - replayed;
         drop(progress);
         drop(history);
@@ -103,18 +121,23 @@ impl RestoreCommand {
         let target = self.target.display().to_string();
         let until = point_text(point);
         if self.output.is_json() {
-            let result =
-                json!({ "folder": target, "bytes": bytes, "until": until, "aborted_transactions": aborted });
-            return Ok(out.json(&result)?);
+            return Ok(out.json(&json!({
+                "folder": target,
+                "bytes": bytes,
+                "until": until,
+                "aborted_transactions": fenced.aborted,
+                "emptied_groups": fenced.groups,
+            }))?);
         }
-        let aborted = counted(aborted.len(), "open transaction");
-        out.line(format!("restored the state before {until}, and aborted {aborted}"))?;
+        out.line(format!("restored the state before {until}"))?;
+        out.line(report(&fenced))?;
         Ok(out.line(format!("copied {}; start with: ottla serve --data {target}", ByteSize(bytes)))?)
     }
 
     /// Saves the runs and the snapshot of a bucket that has no log.
     async fn salvage(&self, out: &mut Out) -> Result<(), Failure> {
         say("this bucket was written by an older version and has no copy of its WAL; its runs are recovered");
+        drop(new_folder(&self.target)?);
         let mut config = Config::default();
         config.set_folder("TARGET", self.target.clone());
         let progress = Progress::bytes("copying", None);
@@ -143,8 +166,7 @@ impl RestoreCommand {
         Ok(out.line(format!("copied {}; start with: ottla serve --data {target}", ByteSize(bytes)))?)
     }
 
-    /// Returns the number of bytes, and the time of the newest record.
-    fn copy(&self, client: &Client) -> Result<(u64, Option<Millis>), Failure> {
+    fn copy(&self, client: &Client) -> Result<CopiedLog, Failure> {
         let target = Arc::new(new_folder(&self.target)?);
         let progress = Progress::bytes("copying", None);
         let mut shard = Shard::new(Settings::default());
@@ -160,7 +182,8 @@ impl RestoreCommand {
         if shard.partitions().object_bytes() > 0 {
             import_data_objects(target, objects)?;
         }
-        Ok((progress.counter().load(Relaxed), last_write.time(&shard)))
+        let bytes = progress.counter().load(Relaxed);
+        Ok(CopiedLog { bytes, last_write: last_write.time(&shard), fenced: shard.clients_to_fence() })
     }
 }
 

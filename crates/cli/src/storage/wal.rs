@@ -1,9 +1,10 @@
 //! `ottla wal`: moves the log of a stopped cluster into a WAL or out of it, and recovers from the loss of a WAL.
 
 use super::bucket::client;
+use super::fenced::report;
 use super::restore::extent;
 use crate::arguments::position::{now_ms, time_text};
-use crate::arguments::wal::{WalFlags, new_wal_id};
+use crate::arguments::wal::{WalFlags, random_number};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags, counted};
 use crate::output::progress::Progress;
@@ -29,8 +30,8 @@ enum Action {
     Remove(Stores),
     /// Rebuild a lost or outdated WAL from its copy in the bucket. If interrupted, run it again.
     ///
-    /// The last few seconds before the loss may be missing, and open transactions are aborted. Without --wal, the
-    /// cluster continues with only the bucket.
+    /// The last few seconds before the loss may be missing. Open transactions are aborted, and groups rejoin. Without
+    /// --wal, the cluster continues with only the bucket.
     Recover(Stores),
 }
 
@@ -72,7 +73,7 @@ impl Stores {
         let progress = Progress::bytes("copying", None);
         let advance = |bytes| progress.advance(bytes);
         let (moved, flags) = match is_into_wal {
-            true => (add_wal(&bucket, &*wal, new_wal_id()?, &advance), "with this"),
+            true => (add_wal(&bucket, &*wal, random_number()?, &advance), "with this"),
             false => (remove_wal(&bucket, &*wal, &advance), "without"),
         };
         drop(progress);
@@ -89,7 +90,7 @@ impl Stores {
         let wal = self.wal.connect(endpoint, true)?;
         let progress = Progress::bytes("recovering", None);
         let advance = |bytes| progress.advance(bytes);
-        let options = BucketOptions::new(bucket.clone(), new_wal_id()?);
+        let options = BucketOptions::new(bucket.clone(), random_number()?);
         let recovery =
             recover_wal(&bucket, wal.as_deref(), &advance, || end_recovered_log(options, Millis(now_ms())));
         let recovered = match recovery.map_err(|error| self.failure(error))? {
@@ -98,24 +99,24 @@ impl Stores {
         };
         // This also completes a recovery that was interrupted here.
         if let Some(wal) = &wal {
-            add_wal(&bucket, &**wal, new_wal_id()?, &advance).map_err(|error| self.failure(error))?;
+            add_wal(&bucket, &**wal, random_number()?, &advance).map_err(|error| self.failure(error))?;
         }
         drop(progress);
+        let fenced = recovered.as_ref().map(|log| log.fenced.clone()).unwrap_or_default();
         if self.output.is_json() {
             return Ok(out.json(&json!({
                 "bucket": self.bucket,
                 "wal": wal.as_ref().map(|wal| wal.url()),
                 "recovered": recovered.is_some(),
                 "last_write": recovered.as_ref().and_then(|log| log.last_write).map(|time| time_text(time.0)),
-                "aborted_transactions": recovered.map(|log| log.aborted).unwrap_or_default(),
+                "aborted_transactions": fenced.aborted,
+                "emptied_groups": fenced.groups,
             }))?);
         }
         let start = format!("start each node {} --wal", if wal.is_some() { "with this" } else { "without" });
         let Some(log) = recovered else { return Ok(out.line(format!("the log is intact; {start}"))?) };
         out.line(extent(log.last_write))?;
-        Ok(out.line(format!(
-            "aborted {}; {start}, and then restart all clients",
-            counted(log.aborted.len(), "open transaction")
-        ))?)
+        out.line(report(&fenced))?;
+        Ok(out.line(start)?)
     }
 }

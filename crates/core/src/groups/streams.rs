@@ -186,7 +186,7 @@ impl StreamsGroup {
     }
 
     /// The record that removes these members.
-    fn removal(&self, removed: Vec<String>) -> StreamsGroupUpdated {
+    pub(super) fn removal(&self, removed: Vec<String>) -> StreamsGroupUpdated {
         let had_endpoint = removed
             .iter()
             .filter_map(|id| self.members.get(id))

@@ -63,8 +63,8 @@ impl Schemas {
         let schema = match shared {
             Some(schema) => schema,
             None => {
-                let id = self.max_id(context).0.checked_add(1).ok_or(RegistryRefusal::NumbersExhausted)?;
-                stored(&new, SchemaId(id), self.free_guid(&new))
+                let id = self.next_id(context).ok_or(RegistryRefusal::NumbersExhausted)?;
+                stored(&new, id, self.free_guid(&new))
             }
         };
         self.add(new.subject, number, schema, out)

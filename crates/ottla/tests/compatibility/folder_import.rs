@@ -17,6 +17,12 @@ fn convert(source: &Storage) -> Storage {
     let endpoint = format!("--bucket-endpoint=http://{}", store.address);
     let arguments = words.split(' ').chain(["s3://events", folder.path().to_str().unwrap(), &endpoint]);
     Program::of_this_build().output(&Vec::from_iter(arguments));
+    // As the guide describes a planned move. Otherwise the fixture's open transactions and members would be fenced.
+    if let Storage::Folder(_) = target {
+        for name in ["copied", "backup"] {
+            std::fs::remove_file(folder.path().join(name)).unwrap();
+        }
+    }
     target
 }
 

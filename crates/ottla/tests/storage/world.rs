@@ -118,6 +118,10 @@ impl Serving {
         kill_process(Pid::from_child(&self.process.child), signal).unwrap();
     }
 
+    pub(crate) fn registry_url(&self) -> String {
+        self.process.address_after("registry at ")
+    }
+
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap()
     }

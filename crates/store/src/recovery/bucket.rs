@@ -350,7 +350,8 @@ impl LogFollower {
         let skipped = &scan.snapshots.skipped;
         let log = start(options, callbacks, stats, storage, chain, snapshot_state(&listing, skipped));
         let log = log.map_err(|error| if epoch.is_deposed() { OpenError::Outdated } else { error })?;
-        Ok(OpenLog { log, recovery: RecoveryReport::new(scan.snapshot, skipped, scan.records, chain) })
+        let recovery = RecoveryReport::new(scan.snapshot, skipped, scan.records, chain);
+        Ok(OpenLog { log, recovery, copy_mark: None })
     }
 }
 

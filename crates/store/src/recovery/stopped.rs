@@ -31,6 +31,7 @@ pub struct StoppedLog {
     pub(crate) slots: Option<Arc<SlotStore>>,
     pub(crate) blobs: Arc<dyn BlobStore>,
     archive: Option<BucketScan>,
+    may_lack_end: bool,
 }
 
 impl StoppedLog {
@@ -65,7 +66,15 @@ impl StoppedLog {
             return Err(DIVERGED);
         }
         let groups = SegmentStore::new(scan.files, &Options::disk(), Arc::new(LogStats::new()), 0, end..end);
-        Ok(StoppedLog { identity, chain: scan.chain, groups: Arc::new(groups), slots: None, blobs, archive })
+        Ok(StoppedLog {
+            identity,
+            chain: scan.chain,
+            groups: Arc::new(groups),
+            slots: None,
+            blobs,
+            archive,
+            may_lack_end: listing.is_copy(),
+        })
     }
 
     /// Replays an archive without its folder. An archive has no lock, so this watches it for two seconds.
@@ -86,10 +95,16 @@ impl StoppedLog {
             slots: Some(slots),
             blobs: Arc::new(BucketBlobs::load(client, None)?),
             archive: Some(scan),
+            may_lack_end: true,
         };
         client.clock.sleep(ARCHIVE_SILENCE);
         log.check_unchanged()?;
         Ok(log)
+    }
+
+    /// Whether its broker may have acknowledged more: it is a copy, or an archive without its folder.
+    pub fn may_lack_end(&self) -> bool {
+        self.may_lack_end
     }
 
     /// Fails if the archive has grown since it was read.

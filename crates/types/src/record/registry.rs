@@ -183,10 +183,10 @@ pub struct SchemaRestored {
     pub schema: Arc<StoredSchema>,
 }
 
-/// A context in a snapshot or an import. It outlasts its schemas, so that no id is given twice.
+/// A context in a snapshot, an import or a recovery. It outlasts its schemas, so that no id is given twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContextRestored {
-    /// Its name.
+    /// Its name. If it is empty, new ids are higher than `max_id` in every context.
     pub context: String,
     /// The highest id that it has ever had.
     pub max_id: SchemaId,

@@ -19,7 +19,8 @@ const SECTIONS: [&str; 5] = [LOST_DATABASE, OUTDATED_DATABASE, CLONE, OLDER_BUCK
 pub(super) fn follow(deployment: &Deployment, heading: &str) -> Result<String, String> {
     let guide = files::read(&process::root().join("docs/guide/recovery.md"))?;
     let sections = Vec::from_iter(guide.split("\n## ").skip(1).filter_map(|text| text.split_once('\n')));
-    if !sections.iter().map(|(title, _)| *title).eq(SECTIONS) {
+    let with_commands = sections.iter().filter(|(_, text)| text.contains("```sh\n"));
+    if !with_commands.map(|(title, _)| *title).eq(SECTIONS) {
         return Err(format!("recovery.md must have the sections that the cases execute: {SECTIONS:?}"));
     }
     let text = sections.iter().find(|(title, _)| *title == heading).map_or("", |(_, text)| text);

@@ -69,7 +69,7 @@ impl ShareGroup {
     }
 
     /// The record that removes the members with these sorted ids.
-    pub(super) fn removal(&self, removed: Vec<String>, catalog: &Catalog) -> ShareGroupUpdated {
+    pub(in crate::groups) fn removal(&self, removed: Vec<String>, catalog: &Catalog) -> ShareGroupUpdated {
         let remaining = self.members().filter(|member| removed.binary_search(&member.member_id).is_err());
         let topics_hash =
             epochs::topics_hash(&remaining.flat_map(|member| &member.topics).collect(), catalog);
