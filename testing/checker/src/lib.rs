@@ -1,7 +1,7 @@
 //! Judges what clients observed of a broker: from a [`History`] of their operations it computes [`Finding`]s, none if
 //! every promise held. It must not know the broker, its protocol, sockets, files or clocks: only the requests, answers
 //! and reads of clients. [`pipeline`] and [`streams`] judge two whole applications, [`ownership`] the members
-//! of consumer and streams groups, and [`queue`] a share group.
+//! of consumer and streams groups, [`queue`] a share group, and [`recovery`] the clients of a log that was restored.
 //!
 //! A history comes from a simulator, which records it in memory, or from real clients, whose workers in any language
 //! write JSON lines ([`lines`] has their shape). What the workload must do so that the classes can be distinguished:
@@ -24,6 +24,7 @@ mod names;
 pub mod ownership;
 pub mod pipeline;
 pub mod queue;
+pub mod recovery;
 pub mod streams;
 mod view;
 mod violation;

@@ -9,6 +9,7 @@
 //! history is judged.
 #![forbid(unsafe_code)]
 
+mod backups;
 mod bucket;
 mod client;
 mod cluster;
@@ -35,6 +36,7 @@ mod queue;
 mod random;
 mod reader;
 mod records;
+mod recoveries;
 mod registrar;
 mod registrations;
 mod repeater;
@@ -93,6 +95,8 @@ pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
 /// The first seed with early acknowledgements. Of eight seeds, the first has a disk and the others a cluster, two of
 /// them with a WAL. An odd seed spares the witness whenever it strikes the leader, and an even one does not.
 pub const EARLY_ACK_SEEDS: u64 = 10_000_000_000;
+/// The first seed in which the disk is replaced by earlier backups while the clients keep running.
+pub const RECOVERY_SEEDS: u64 = 11_000_000_000;
 
 /// The result of a seed.
 #[derive(Clone, Debug)]
@@ -157,24 +161,11 @@ async fn play(seed: u64, text: bool) -> Report {
     let machine = Machine::new(Arc::clone(&world), random.fork(), received);
     let mut machine = tokio::spawn(machine.run());
     create_topics(&world, &mut random).await;
-    queue::configure(&world, &mut random).await;
-    world.set_calm(false);
-    work(&world, &mut random).await;
-    world.set_calm(true);
-    world.order(Order::Empty);
-    if world.jumped() {
-        // The next life begins with a correct clock.
-        world.order(Order::End(Fate::Stopped));
+    if world.plan.has_recoveries() {
+        recoveries::exercise(&world, &mut random).await;
+    } else {
+        exercise(&world, &mut random).await;
     }
-    // Requests in flight arrive.
-    sleep(ms(2 * LATEST)).await;
-    if timeout(ms(24 * 3_600_000), reader::drain(&world, &mut random)).await.is_err() {
-        world.find("the drain does not come to an end".to_owned());
-    }
-    queue::drain(&world, &mut random).await;
-    owner::converge(&world, &mut random).await;
-    table::settle(&world, &mut random).await;
-    registrar::audit(&world, &mut random).await;
     world.order(Order::End(Fate::Stopped));
     sleep(ms(2000)).await;
     world.order(Order::End(Fate::Over));
@@ -183,6 +174,28 @@ async fn play(seed: u64, text: bool) -> Report {
         machine.abort();
     }
     report(&world)
+}
+
+/// Runs the clients, and then reads everything that they have left.
+async fn exercise(world: &Arc<World>, random: &mut Random) {
+    queue::configure(world, random).await;
+    world.set_calm(false);
+    work(world, random).await;
+    world.set_calm(true);
+    world.order(Order::Empty);
+    if world.jumped() {
+        // The next life begins with a correct clock.
+        world.order(Order::End(Fate::Stopped));
+    }
+    // Requests in flight arrive.
+    sleep(ms(2 * LATEST)).await;
+    if timeout(ms(24 * 3_600_000), reader::drain(world, random)).await.is_err() {
+        world.find("the drain does not come to an end".to_owned());
+    }
+    queue::drain(world, random).await;
+    owner::converge(world, random).await;
+    table::settle(world, random).await;
+    registrar::audit(world, random).await;
 }
 
 /// Runs the clients and the faults until all operations are done.
@@ -283,6 +296,7 @@ fn report(world: &World) -> Report {
     let queue = hold(&world.queue);
     let violations = [ottla_checker::ownership::judge(&heartbeats), ottla_checker::queue::judge(&queue)];
     findings.extend(violations.iter().flatten().map(ToString::to_string));
+    findings.extend(ottla_checker::recovery::judge(&hold(&world.recoveries)).iter().map(ToString::to_string));
     let mut trace = hold(&world.trace);
     let mut lines = vec![format!("{:?}", world.plan)];
     lines.append(&mut trace.take_lines());
@@ -330,6 +344,7 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("bytes in objects of leaders", get(&figures.uploaded_by_leaders)),
         ("checks of progress", get(&figures.progress_checks)),
         ("registrations", get(&figures.registrations)),
+        ("recoveries", get(&figures.recoveries)),
         ("instants restored", get(&figures.restores)),
         ("aborts in restored copies", get(&figures.restored_aborts)),
     ]

@@ -1,5 +1,6 @@
 //! The machine: a disk that may fail, a clock that may jump, and one life of the broker after the other.
 
+use crate::backups::Backup;
 use crate::jobs::step_jobs;
 use crate::order::{Fate, Order};
 use crate::past::{Past, Sampler, difference};
@@ -73,6 +74,7 @@ pub(crate) struct Machine {
     taking: bool,
     /// None if the broker keeps no history.
     past: Option<Past>,
+    backup: Option<Backup>,
 }
 
 impl Machine {
@@ -95,6 +97,7 @@ impl Machine {
             full: false,
             end_at_snapshot: None,
             taking: false,
+            backup: None,
         }
     }
 
@@ -129,11 +132,22 @@ impl Machine {
                     count(&self.world.figures.power);
                     self.medium = self.medium.crash();
                 }
+                Fate::Restored => self.restore_backup(),
                 Fate::Power | Fate::Killed | Fate::Stopped => self.medium = self.medium.restart(),
             }
             self.check_past();
             self.wall = self.next_wall();
             sleep(ms(self.random.within(1..400))).await;
+        }
+    }
+
+    fn restore_backup(&mut self) {
+        let Some(backup) = &self.backup else { return };
+        self.medium = backup.restore(&self.world, self.random.next());
+        self.dumps.clear();
+        // The first start on it is often interrupted.
+        if self.random.per_mille(500) {
+            self.medium.fail_at(self.medium.steps() + self.random.within(1..60), Fault::Crash);
         }
     }
 
@@ -227,7 +241,9 @@ impl Machine {
             self.medium.fail_at(self.medium.steps() + steps, Fault::Crash);
             self.disconnect_after(steps);
         }
-        let opened = host::drive(location, self.world.plan.host(), self.wall.now());
+        let mut options = self.world.plan.host();
+        options.log.copy_nonce = self.backup.as_ref().map(|_| self.random.next());
+        let opened = host::drive(location, options, self.wall.now());
         match opened {
             Ok(driven) => {
                 count(&self.world.figures.lives);
@@ -357,6 +373,7 @@ impl Machine {
                 order = self.orders.recv() => match order {
                     None => return Fate::Over,
                     Some(Order::End(fate)) => return fate,
+                    Some(Order::Restore) => return Fate::Restored,
                     Some(Order::Pause(span)) => {
                         self.world.say(format_args!("machine: pauses for {span} ms"));
                         self.world.set_paused(true);
@@ -436,7 +453,11 @@ impl Machine {
                 self.medium.set_capacity(u64::MAX);
                 self.full = false;
             }
-            Order::End(_) | Order::Pause(_) => {}
+            Order::BackUp => match Backup::of(&self.medium, &self.world, self.wall.now()) {
+                Ok(backup) => self.backup = Some(backup),
+                Err(error) => self.world.find(format!("the backup fails: {error}")),
+            },
+            Order::End(_) | Order::Pause(_) | Order::Restore => {}
         }
     }
 

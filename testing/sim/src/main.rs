@@ -18,7 +18,8 @@ struct Options {
     /// 3000000000 replicas write data objects; from 4000000000 producers abort as librdkafka does; from 5000000000
     /// three nodes serve transactions and forward; from 6000000000 schemas are registered; from 7000000000 the
     /// history is restored; from 8000000000 the cluster has a WAL; from 9000000000 some seeds show a limit of
-    /// version 1 of transactions, and fail; from 10000000000 steps are acknowledged early.
+    /// version 1 of transactions, and fail; from 10000000000 steps are acknowledged early; from 11000000000 backups
+    /// are restored under running clients.
     #[arg(long, default_value_t = 0)]
     from: u64,
     /// Only this seed.

@@ -21,6 +21,10 @@ pub(crate) enum Order {
     Empty,
     /// The broker does nothing for this many milliseconds.
     Pause(u64),
+    /// A backup of the disk is made.
+    BackUp,
+    /// The broker is killed, and starts on the last backup.
+    Restore,
 }
 
 /// How a life of the broker ends.
@@ -30,6 +34,8 @@ pub(crate) enum Fate {
     Power,
     /// The process is killed.
     Killed,
+    /// The process is killed, and the last backup replaces its disk.
+    Restored,
     /// The process stops cleanly.
     Stopped,
     /// The process stops cleanly, and the run ends.

@@ -4,7 +4,7 @@ use crate::pipe::Latency;
 use crate::random::Random;
 use crate::{
     BUCKET_SEEDS, EARLY_ACK_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS,
-    REGISTRY_SEEDS, TAKEOVER_SEEDS, WAL_SEEDS,
+    RECOVERY_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS, WAL_SEEDS,
 };
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
@@ -237,7 +237,8 @@ impl Plan {
             REGISTRY_SEEDS..WAL_SEEDS if seed % 2 == 1 => self.specialize(c),
             NETWORKED_SEEDS..LATE_BATCHES_SEEDS => self.networked_cluster(c),
             LATE_BATCHES_SEEDS..EARLY_ACK_SEEDS => self.aborts_without_flush(Purge::SeveralBatches, c),
-            EARLY_ACK_SEEDS.. => self.early_acks(c),
+            EARLY_ACK_SEEDS..RECOVERY_SEEDS => self.early_acks(c),
+            RECOVERY_SEEDS.. => self.recoveries(c),
         }
         self.crew.registrars = if (REGISTRY_SEEDS..WAL_SEEDS).contains(&seed) { 3 } else { 0 };
     }
@@ -344,7 +345,26 @@ impl Plan {
     }
 
     pub(crate) fn has_early_acks(&self) -> bool {
-        self.seed >= EARLY_ACK_SEEDS
+        (EARLY_ACK_SEEDS..RECOVERY_SEEDS).contains(&self.seed)
+    }
+
+    /// The clients are those of [`crate::recoveries`]. Other faults are rare, so that groups and producers last from a
+    /// backup until its restoration.
+    fn recoveries(&mut self, c: &mut Random) {
+        self.crew = Crew { ops: 40, ..NO_CLIENTS };
+        self.faults = Faults {
+            network: c.pick(&[0, 0, 20]),
+            clients: 0,
+            machine: c.pick(&[None, Some(5000)]),
+            disk_errors: false,
+            disk_full: false,
+            clock: false,
+        };
+        self.protocols = c.pick(&[&[Protocol::Classic][..], &[Protocol::Consumer], &[Protocol::Streams]]);
+    }
+
+    pub(crate) fn has_recoveries(&self) -> bool {
+        self.seed >= RECOVERY_SEEDS
     }
 
     /// In a third of the clusters, the topics take the paths in turn, so that transactions span them.

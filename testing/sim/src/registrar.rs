@@ -75,7 +75,7 @@ async fn register(
     if let Some(former) = former.filter(|former| *former != schema.body.text) {
         world.find(format!("schema id {} was given to {former} and to {}", schema.id, schema.body.text));
     }
-    if subject.starts_with("kept") {
+    if subject.starts_with("kept") && !world.plan.has_recoveries() {
         check(world, random, &version).await;
     }
     Some(version)

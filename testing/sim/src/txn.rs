@@ -376,19 +376,20 @@ impl Producer {
             ErrorCode::TRANSACTION_ABORTABLE => return Trouble::Abort,
             _ => {}
         }
+        let is_recovered = !hold(&world.recoveries).lost_times.is_empty();
         let fencing = match code {
             ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_TXN_STATE => {
                 true
             }
             // After the last epoch the producer id changes too.
-            ErrorCode::INVALID_PRODUCER_ID_MAPPING => world.plan.exhausted_epochs,
+            ErrorCode::INVALID_PRODUCER_ID_MAPPING => world.plan.exhausted_epochs || is_recovered,
             _ => false,
         };
         if fencing {
             count(&world.figures.fenced);
         }
         let has_rivals = self.rivals || hold(&world.late_inits).contains(&self.id);
-        if !(fencing && (has_rivals || world.jumped() || self.ran_out())) {
+        if !(fencing && (has_rivals || is_recovered || world.jumped() || self.ran_out())) {
             let version = if self.second { 2 } else { 1 };
             world.find(format!(
                 "{}: {what} at version {version} is answered {}, which a client that did nothing wrong must not see",

@@ -13,6 +13,7 @@ use crate::trace::Trace;
 use ottla_broker::{Context, StreamServer};
 use ottla_checker::ownership::Heartbeat;
 use ottla_checker::queue::QueueHistory;
+use ottla_checker::recovery::RecoveryHistory;
 use ottla_checker::{History, Key};
 use ottla_wire::Uuid;
 use std::collections::BTreeSet;
@@ -65,6 +66,7 @@ pub(crate) struct World {
     pub(crate) heartbeats: Mutex<Vec<Heartbeat>>,
     pub(crate) queue: Mutex<QueueHistory>,
     pub(crate) registrations: Mutex<Registrations>,
+    pub(crate) recoveries: Mutex<RecoveryHistory>,
     pub(crate) figures: Figures,
 }
 
@@ -111,6 +113,8 @@ pub(crate) struct Figures {
     pub(crate) uploaded_by_leaders: AtomicU64,
     pub(crate) progress_checks: AtomicU64,
     pub(crate) registrations: AtomicU64,
+    /// Backups that have replaced the disk.
+    pub(crate) recoveries: AtomicU64,
     pub(crate) restores: AtomicU64,
     pub(crate) restored_aborts: AtomicU64,
 }
@@ -142,6 +146,7 @@ impl World {
             heartbeats: Mutex::default(),
             queue: Mutex::default(),
             registrations: Mutex::default(),
+            recoveries: Mutex::default(),
             figures: Figures::default(),
         }
     }
