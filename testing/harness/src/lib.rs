@@ -27,6 +27,7 @@ mod planted;
 pub mod process;
 mod program;
 pub mod raw;
+mod recoveries;
 mod registry;
 pub mod rest;
 mod settings;
@@ -73,6 +74,8 @@ pub enum Driver {
     EarlyAcks(early_acks::Options),
     /// Take Spring Kafka, Quarkus and other frameworks through crashes and pauses, with early acknowledgements.
     Frameworks(frameworks::Options),
+    /// Restore earlier copies in every possible way, while stock clients keep running.
+    Recoveries(recoveries::Options),
     /// Search broker logs for warnings about applications, or prove that the search finds a real one.
     #[command(subcommand)]
     FalseAlarms(false_alarms_command::Action),
@@ -119,6 +122,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Import(options) => import::run(&options),
         Driver::Pages => pages::run(),
         Driver::Eos(options) => eos::run(&options),
+        Driver::Recoveries(options) => recoveries::run(&options),
         Driver::EarlyAcks(options) => early_acks::run(&options),
         Driver::Frameworks(options) => frameworks::run(&options),
         Driver::FalseAlarms(action) => false_alarms_command::run(&action),

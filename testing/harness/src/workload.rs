@@ -1,4 +1,4 @@
-//! The stock client that works while `failover`, `network`, `takeovers` and `early-acks` cause faults, as
+//! The stock client that works while `failover`, `network`, `takeovers`, `early-acks` and `recoveries` cause faults, as
 //! e2e/workload/README.md describes. Its journal has the pauses of its activities, and it verifies their results.
 
 mod journal;
@@ -143,7 +143,7 @@ impl Workload {
     /// Fails at once if the program has ended, because nothing starts it again.
     pub(crate) fn await_work(&mut self, since: Instant) -> Result<(), String> {
         process::wait_until(LIMIT, &format!("every activity of {} succeeds", self.name), || {
-            if self.running()?.has_ended()? {
+            if self.has_ended()? {
                 return Err(format!("{} has ended", self.name));
             }
             Ok(self.has_worked(since).is_some())
@@ -197,7 +197,27 @@ impl Workload {
         Ok(expected.iter().map(Vec::len).sum())
     }
 
-    fn verify_pipeline(&self, input: &[Vec<i64>]) -> Result<(), String> {
+    /// Writes a number to each partition of the input, without the client.
+    pub(crate) fn feed(&self, value: i64, folder: &Path) -> Result<(), String> {
+        self.topics.feed(&self.input(), value, folder)
+    }
+
+    /// The numbers in each partition of the input.
+    pub(crate) fn stored_input(&self) -> Result<Vec<Vec<i64>>, String> {
+        self.topics.numbers(&self.input())
+    }
+
+    /// Whether the pipeline's group has committed exactly this many records of each partition.
+    pub(crate) fn has_processed(&self, count: i64) -> bool {
+        self.topics.committed_offsets(&self.pipeline_id()) == Some(vec![count; PARTITIONS])
+    }
+
+    pub(crate) fn has_ended(&mut self) -> Result<bool, String> {
+        self.running()?.has_ended()
+    }
+
+    /// Fails unless the output becomes a copy of this input.
+    pub(crate) fn verify_pipeline(&self, input: &[Vec<i64>]) -> Result<(), String> {
         let group = self.pipeline_id();
         let ends = Vec::from_iter(input.iter().map(|values| values.len() as i64));
         process::wait_until(LIMIT, &format!("{group} commits the offsets {ends:?}"), || {

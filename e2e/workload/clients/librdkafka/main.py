@@ -36,7 +36,7 @@ def consumer_for(activity, further=None):
 
 def produce():
     feeds_pipeline = "pipeline" in ACTIVITIES
-    producer = Producer(CLUSTER | {"enable.idempotence": feeds_pipeline})
+    producer = Producer(CLUSTER | {"enable.idempotence": feeds_pipeline or "WORKLOAD_OUTAGES" in os.environ})
 
     def delivered(error, message):
         if error is None:

@@ -32,7 +32,7 @@ struct Success {
 }
 
 /// An error from which a worker of the pipeline has recovered, under the library's name for it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Setback {
     /// The worker has repeated its transaction.
     Refused(String),
@@ -146,6 +146,16 @@ impl Journal {
         self.lock().of(activity).map(values).collect()
     }
 
+    /// The partition and the value of each record that was acknowledged to the producer after `since`.
+    pub(crate) fn produced_since(&self, since: Instant) -> Vec<(usize, i64)> {
+        let mut produced = Vec::new();
+        for (partition, successes) in self.lock().of(Activity::Produce).enumerate() {
+            let recent = successes.iter().filter(|success| success.time >= since);
+            produced.extend(recent.filter_map(|success| Some((partition, success.value?))));
+        }
+        produced
+    }
+
     pub(super) fn has_flushed(&self) -> bool {
         self.lock().has_flushed
     }
@@ -154,7 +164,7 @@ impl Journal {
         self.lock().lacks_transactions
     }
 
-    pub(super) fn first_failure(&self) -> Option<String> {
+    pub(crate) fn first_failure(&self) -> Option<String> {
         self.lock().failures.first().cloned()
     }
 

@@ -1,0 +1,123 @@
+//! One broker that loses the end of its log, and comes back at the same address.
+
+use super::LIMIT;
+use crate::launch::ottla::{self, BUCKET};
+use crate::launch::postgres::Pair;
+use crate::launch::{Storage, cluster};
+use crate::takeovers::deployment::{Delays, Deployment};
+use crate::{files, process};
+use ottla_test_support::s3::Objects;
+use std::path::Path;
+use std::process::Command;
+use std::thread::sleep;
+use std::time::Duration;
+
+/// An archive and the copy of a WAL have caught up after this time.
+const BUCKET_LAG: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum RecoveryKind {
+    /// The first start on the result of `ottla backup`
+    Backup,
+    /// `ottla restore --until`
+    Until,
+    /// `ottla restore` from the bucket of a cluster
+    Restore,
+    /// `ottla restore --resume` from an archive
+    Resume,
+    /// `ottla import folder` from a backup
+    Import,
+    /// `ottla wal recover` after the loss of PostgreSQL
+    Wal,
+}
+
+/// The fields are dropped in their order.
+pub(super) struct Broker {
+    kind: RecoveryKind,
+    deployment: Deployment,
+    store_port: u16,
+    /// The content of the store at the time of the copy.
+    objects: Objects,
+    _database: Option<Pair>,
+}
+
+impl Broker {
+    pub(super) fn start(kind: RecoveryKind) -> Result<Broker, String> {
+        let mut deployment =
+            Deployment::new(&format!("recoveries-{kind:?}").to_lowercase(), Delays::default())?;
+        deployment.nodes.truncate(1);
+        let database = (kind == RecoveryKind::Wal).then(|| Pair::start(&deployment.folder)).transpose()?;
+        if let Some(pair) = &database {
+            cluster::use_postgres(&mut deployment.nodes, pair);
+        }
+        let node = &mut deployment.nodes[0];
+        let Storage::Bucket(store_port) = node.storage else {
+            return Err("the node has no bucket".to_owned());
+        };
+        match kind {
+            RecoveryKind::Backup | RecoveryKind::Import => node.storage = Storage::Folder,
+            RecoveryKind::Until => {
+                node.storage = Storage::Folder;
+                node.set([("ottla.history.ms", "10m")]);
+            }
+            RecoveryKind::Resume => {
+                node.flags.extend(["--archive".to_owned(), format!("--data={}", node.data().display())]);
+            }
+            RecoveryKind::Restore | RecoveryKind::Wal => {}
+        }
+        deployment.start_all()?;
+        Ok(Broker { kind, deployment, store_port, objects: Objects::default(), _database: database })
+    }
+
+    pub(super) fn address(&self) -> String {
+        self.deployment.nodes[0].address().to_string()
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.deployment.folder
+    }
+
+    /// Fixes the point to which [`Broker::recover`] returns.
+    pub(super) fn copy(&mut self) -> Result<(), String> {
+        match self.kind {
+            RecoveryKind::Backup | RecoveryKind::Import => self.ottla("backup copy --data node-1/data"),
+            RecoveryKind::Until => self.ottla("restore node-1/data copy --until now"),
+            RecoveryKind::Restore | RecoveryKind::Resume | RecoveryKind::Wal => {
+                sleep(BUCKET_LAG);
+                self.objects = self.deployment.store.objects().clone();
+                Ok(())
+            }
+        }
+    }
+
+    /// Kills the broker, destroys what was written since the copy, and follows docs/guide/recovery.md.
+    pub(super) fn recover(&mut self) -> Result<(), String> {
+        let node = &mut self.deployment.nodes[0];
+        node.kill();
+        node.wal = None;
+        files::remove_folder(&node.data())?;
+        self.deployment.store.objects().clone_from(&self.objects);
+        let bucket = Storage::Bucket(self.store_port);
+        let (line, storage) = match self.kind {
+            RecoveryKind::Backup | RecoveryKind::Until => {
+                ("backup node-1/data --data copy".to_owned(), Storage::Folder)
+            }
+            RecoveryKind::Restore => (format!("restore {BUCKET} node-1/data"), Storage::Folder),
+            RecoveryKind::Resume => (format!("restore {BUCKET} node-1/data --resume"), bucket),
+            RecoveryKind::Import => (format!("import folder copy --bucket {BUCKET}"), bucket),
+            RecoveryKind::Wal => (format!("wal recover --bucket {BUCKET}"), bucket),
+        };
+        self.ottla(&line)?;
+        self.deployment.nodes[0].storage = storage;
+        self.deployment.start_all()
+    }
+
+    /// Runs a command line, whose paths are relative to [`Broker::folder`].
+    fn ottla(&self, line: &str) -> Result<(), String> {
+        let mut command = Command::new(ottla::binary());
+        command.args(line.split(' ')).current_dir(self.folder());
+        let output = process::output(ottla::use_store_by_variables(&mut command, self.store_port), LIMIT)?;
+        output.lines().for_each(|line| println!("  > {line}"));
+        Ok(())
+    }
+}
