@@ -28,8 +28,9 @@ object Copy extends ZIOAppDefault {
   }
 
   override def run = for {
-    consumer <- Consumer.make(consumerSettings)
-    producer <- TransactionalProducer.make(TransactionalProducerSettings(servers, s"$name-producer"), consumer)
+    // Each of these first probes the brokers with a timeout of 5 s, which expires if many JVMs start at once.
+    consumer <- Consumer.make(consumerSettings).retryN(10)
+    producer <- TransactionalProducer.make(TransactionalProducerSettings(servers, s"$name-producer"), consumer).retryN(10)
     input = consumer.plainStream(Subscription.topics("input"), Serde.string, Serde.string)
     _ <- input.chunks.runForeach(copy(producer, _))
   } yield ()
