@@ -51,7 +51,10 @@ def produce():
             except KafkaException as error:
                 report_error("failed", error.args[0])
         time.sleep(PAUSE_MILLIS / 1000 * (random.uniform(0, 2) if feeds_pipeline else 1))
-        producer.poll(0)
+        try:
+            producer.poll(0)
+        except KafkaException as fatal:
+            report_error("failed", fatal.args[0])
     producer.flush()
     report("flushed")
 
