@@ -105,7 +105,7 @@ async fn catch_up(call: &Call, metadata: Option<&MetadataRequest>) -> Result<boo
 
 /// Queues the request for the leader before it returns, so that requests keep their order.
 fn forward(request: &dyn AnyRequest, call: Call, frame: Bytes, action: OnReplica) -> ReplyFuture {
-    let route = call.ctx.role.leader_route().expect("only a replica forwards");
+    let Some(route) = call.ctx.role.leader_route() else { unreachable!("only a replica forwards") };
     let Some(upstream) = call.session.upstream(route, call.ctx.node_id, &call.ctx.response_budget) else {
         let why = "the client switched between a password and a delegation token, and must reconnect";
         return Box::pin(std::future::ready(Reply::Close(why.to_owned())));
