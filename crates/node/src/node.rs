@@ -355,7 +355,7 @@ fn serve_resigned(
     Ok((runtime, server))
 }
 
-/// Joins the cluster. If that takes long, new connections are closed meanwhile, so that clients try another node.
+/// Joins the cluster. If that takes long, new connections are reset meanwhile, so that clients try another node.
 async fn join(
     config: &Config,
     log: &OpenLog,
@@ -369,7 +369,7 @@ async fn join(
         let socket = register(socket)?;
         closers.spawn(async move {
             tokio::time::sleep(JOIN_PATIENCE).await;
-            while socket.accept().await.is_ok() {}
+            reset_new_connections(&socket).await;
         });
     }
     let listeners = sockets.kafka.iter().map(|(_, served)| served.clone()).collect();
@@ -387,6 +387,14 @@ async fn join(
     let membership = Membership::join(&log.host, &log.reader, options, register(socket)?).await;
     closers.shutdown().await;
     membership
+}
+
+/// franz-go takes an orderly close before the first response for a TLS mismatch, which is fatal. It retries a reset.
+async fn reset_new_connections(socket: &tokio::net::TcpListener) {
+    while let Ok((stream, _)) = socket.accept().await {
+        // This fails only if the client has already left.
+        let _ = stream.set_zero_linger();
+    }
 }
 
 fn register(socket: &TcpListener) -> io::Result<tokio::net::TcpListener> {
@@ -413,4 +421,20 @@ async fn restore_stores(host: &Host, settings: &Settings, sockets: &Sockets) -> 
             BadConfig::new("dynamic broker configuration", why).into()
         },
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Read;
+
+    #[test]
+    fn a_node_that_cannot_join_resets_new_connections() {
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+        let mut client = std::net::TcpStream::connect(socket.local_addr().unwrap()).unwrap();
+        client.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        runtime.spawn(async move { reset_new_connections(&socket).await });
+        assert_eq!(client.read(&mut [0]).unwrap_err().kind(), io::ErrorKind::ConnectionReset);
+    }
 }
