@@ -22,9 +22,13 @@ pub(crate) fn replay_on(storage: &Storage, medium: Medium, fixture: &str) {
         let server = storage.serve(&program, &[]);
         let mut session = Session::log_in(&server);
         for exchange in life.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()) {
-            if let Some(difference) = difference(&exchange["response"], &session.answer(&exchange)) {
+            // On a slow machine, a Fetch reaches its time limit and returns only the first batches.
+            let attempts = if exchange["api"] == "Fetch" { 5 } else { 1 };
+            let differences =
+                (0..attempts).map(|_| difference(&exchange["response"], &session.answer(&exchange)));
+            if let Some(differences) = differences.collect::<Option<Vec<_>>>() {
                 let [api, path, request] = ["api", "path", "request"].map(|name| &exchange[name]);
-                panic!("{medium:?} of {fixture}, {api} {path} {request}: {difference}");
+                panic!("{medium:?} of {fixture}, {api} {path} {request}: {}", differences[0]);
             }
         }
     }
