@@ -48,7 +48,10 @@ pub(crate) async fn exercise(world: &Arc<World>, random: &mut Random) {
     rest(random, 6000).await;
     faults.abort();
     world.set_calm(true);
-    while others.join_next().await.is_some() {}
+    // After a finding, the machine may have ended for good, and the clients would retry forever.
+    if timeout(CATCH_UP_LIMIT, others.join_all()).await.is_err() {
+        world.find("the producers do not come to an end".to_owned());
+    }
     sleep(ms(2 * LATEST)).await;
     let mut client = Client::new(world, "auditor".to_owned(), random.fork());
     if timeout(CATCH_UP_LIMIT, audit(&mut client)).await.is_err() {
