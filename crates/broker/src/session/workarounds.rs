@@ -33,6 +33,10 @@ pub(crate) enum Workaround {
     /// continues to wait for it as the coordinator of `send_offsets_to_transaction`. Other clients must not see absent
     /// brokers: Sarama and franz-go keep a coordinator for as long as Metadata names it.
     ListFormerLeaders,
+    /// A leader that has resigned resets the connection instead of completing the handshake. librdkafka would take it
+    /// for a usable broker, and it retries a Metadata request only where it first sent it. A new consumer that has run
+    /// out of retries waits five minutes to join its group.
+    ResetHandshakeWhenResigned,
     /// Metadata has no leader epochs. The library ignores a new leader of a partition if its epoch is known and has not
     /// risen.
     HideLeaderEpochs,
@@ -69,7 +73,7 @@ impl Workaround {
         // Kafka Streams names each thread's producer this way, even if the application sets a client id.
         let is_streams = || client_id.contains("-StreamThread-") && client_id.ends_with("-producer");
         match self {
-            Workaround::ForwardGroupAdministration => is(Librdkafka),
+            Workaround::ForwardGroupAdministration | Workaround::ResetHandshakeWhenResigned => is(Librdkafka),
             // An unknown form of version is more likely a new release than an old one.
             Workaround::ListFormerLeaders => {
                 is(Librdkafka) && version.is_none_or(|version| version >= (2, 10))

@@ -184,6 +184,17 @@ async fn a_leader_that_has_resigned_redirects_requests_to_a_coordinator_and_show
         peer.send(&FindCoordinatorRequest { key: "g".into(), ..Default::default() }, 3).await;
         assert_eq!(peer.receive::<FindCoordinatorRequest>(3).await.unwrap_err().kind(), ending);
     }
+    // librdkafka would keep sending its Metadata requests to a node that has completed the handshake.
+    let greeting = |name: &str| ApiVersionsRequest {
+        client_software_name: name.into(),
+        client_software_version: "2.16.0".into(),
+        ..Default::default()
+    };
+    assert_eq!(leader.connect().await.call(&greeting("kafka-python"), 3).await.error_code, 0);
+    let mut librdkafka = leader.connect().await;
+    librdkafka.send(&greeting("librdkafka"), 3).await;
+    let ending = librdkafka.receive::<ApiVersionsRequest>(3).await.unwrap_err();
+    assert_eq!(ending.kind(), std::io::ErrorKind::ConnectionReset);
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@ use super::any_api::AnyRequest;
 use super::serve;
 use crate::api::OnReplica;
 use crate::net::{LEADER_LOST, Reply, ReplyFuture};
+use crate::session::Workaround;
 use ottla_wire::{ApiKey, ErrorCode};
 use std::sync::Arc;
 
@@ -18,5 +19,15 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call) -> ReplyFuture
         // This resets the connection, so the client retries on another node.
         return Box::pin(std::future::ready(Reply::Close(LEADER_LOST.to_owned())));
     }
-    serve::begin(request, call)
+    let session = Arc::clone(&call.session);
+    let reply = serve::begin(request, call);
+    Box::pin(async move {
+        // The library is known only after ApiVersions has been served.
+        let reply = reply.await;
+        if session.needs(Workaround::ResetHandshakeWhenResigned) {
+            Reply::Close(LEADER_LOST.to_owned())
+        } else {
+            reply
+        }
+    })
 }
