@@ -425,6 +425,12 @@ impl Log {
         }
     }
 
+    /// Waits until everything appended so far survives a power failure, even with [`crate::Durability::Os`].
+    pub fn sync(&mut self) -> Result<(), LogFailure> {
+        self.flush()?;
+        self.core.store.sync(u64::MAX)
+    }
+
     /// Writes everything, marks the end as final, and ends the threads.
     pub fn close(mut self) -> Result<(), LogFailure> {
         self.finish()
@@ -488,8 +494,7 @@ impl Log {
         if self.core.slot_store().is_some() || !self.core.chain().had_entries || !self.mark() {
             return Ok(());
         }
-        self.flush()?;
-        self.core.store.sync(u64::MAX)
+        self.sync()
     }
 }
 

@@ -16,7 +16,7 @@ pub(super) fn begin_on_copy(
     mark: CopyMark,
 ) -> Result<(), OpenError> {
     let fenced = fence_clients(shard, log, now, mark.nonce)?;
-    log.flush().map_err(write_error)?;
+    log.sync().map_err(write_error)?;
     mark.remove()?;
     tracing::info!(
         aborted_transactions = fenced.aborted.len(),

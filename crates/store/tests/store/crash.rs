@@ -148,6 +148,21 @@ fn without_syncs_the_log_is_synced_behind_the_writer_within_a_segment() {
 }
 
 #[test]
+fn without_syncs_an_explicit_one_makes_everything_survive_a_power_failure() {
+    let options = Options { durability: Durability::Os, zero_fill: false, ..quiet() };
+    for seed in 0..8 {
+        let medium = FaultMedium::new(seed);
+        let (mut opened, _) = open(&medium, options).unwrap();
+        for number in 0..5 {
+            opened.log.append(&batch(number, 3000)).unwrap();
+        }
+        opened.log.sync().unwrap();
+        let (_, replay) = open(&medium.crash(), options).unwrap();
+        assert_eq!(replay.entries.len(), 5, "seed {seed}");
+    }
+}
+
+#[test]
 fn no_space_at_every_step() {
     every_step(400..402, quiet(), Fault::NoSpace, End::Power);
 }
