@@ -23,15 +23,13 @@ enum Kind {
 impl Broker {
     /// Starts the broker that `--against` names in the folder of the run. Ottla is this binary, if one is given.
     pub(crate) fn start(against: &str, binary: Option<PathBuf>, run: &Path) -> Result<Broker, String> {
-        let mut broker = match against {
-            "ottla-bucket" => Broker {
-                title: launch::cluster::TITLE.to_owned(),
-                secured: None,
-                kind: Kind::Cluster(Box::new(Cluster::new(
-                    binary.map_or_else(launch::ottla::build, Ok)?,
-                    run,
-                )?)),
-            },
+        match against {
+            "ottla-bucket" => {
+                let mut cluster = Cluster::new(binary.map_or_else(launch::ottla::build, Ok)?, run)?;
+                cluster.start()?;
+                let title = launch::cluster::TITLE.to_owned();
+                Ok(Broker { title, secured: None, kind: Kind::Cluster(Box::new(cluster)) })
+            }
             "kafka" | "ottla" | "ottla-secured" => {
                 let mut node = Node::new(Program::named(against, binary)?, run.join("broker"))?;
                 node.set(launch::settings_for_clients());
@@ -39,16 +37,11 @@ impl Broker {
                 let secured =
                     is_secured.then(|| secured::secure(&mut node, Credential::Password)).transpose()?;
                 let title = secured.as_ref().map_or(node.program.title(), |secured| secured.title.to_owned());
-                Broker { title, secured, kind: Kind::Single(Box::new(node)) }
+                node.start()?;
+                Ok(Broker { title, secured, kind: Kind::Single(Box::new(node)) })
             }
-            _ => {
-                return Err(format!(
-                    "--against takes ottla, ottla-secured, ottla-bucket or kafka, not {against}"
-                ));
-            }
-        };
-        broker.restart()?;
-        Ok(broker)
+            _ => Err(format!("--against takes ottla, ottla-secured, ottla-bucket or kafka, not {against}")),
+        }
     }
 
     /// Starts a single broker that [`Cluster::import_folder`] turns into a cluster.
@@ -74,7 +67,7 @@ impl Broker {
             cluster.use_early_acks()?;
             title.push_str(", with early acknowledgements");
         }
-        cluster.restart()?;
+        cluster.start()?;
         Ok(Broker { title, secured: None, kind: Kind::Cluster(Box::new(cluster)) })
     }
 

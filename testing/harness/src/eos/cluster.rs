@@ -199,6 +199,17 @@ impl Cluster {
         self.nodes().iter().filter(|node| node.process().is_none()).count()
     }
 
+    /// Starts all nodes, and waits until they have joined. The workers don't return to their bootstrap addresses, so
+    /// one that started earlier might know only the leader, and could not outlive it.
+    pub(super) fn start(&mut self) -> Result<(), String> {
+        self.restart()?;
+        while !self.have_all_joined()? {
+            self.check()?;
+            sleep(Duration::from_millis(20));
+        }
+        Ok(())
+    }
+
     /// Starts the nodes that do not run, and waits for a leader.
     pub(super) fn restart(&mut self) -> Result<(), String> {
         for (node, start) in self.processes.nodes.iter_mut().zip(&mut self.starts) {
