@@ -34,6 +34,11 @@ impl Drop for DataFolder {
     }
 }
 
+/// The folder of the node with this name.
+pub(crate) fn folder(name: &str) -> PathBuf {
+    process::root().join("target/bench").join(name)
+}
+
 /// The node of a side that is Ottla or Apache Kafka, with its promise and otherwise its defaults. `other` is the
 /// build that --other names. The log in `target/bench/NAME` stays, and grows with each start.
 pub(crate) fn node(side: Side, other: Option<&Path>, name: &str) -> Result<Node, String> {
@@ -42,7 +47,7 @@ pub(crate) fn node(side: Side, other: Option<&Path>, name: &str) -> Result<Node,
         _ if side.is_other() => Program::Ottla(other.ok_or("the other build needs --other")?.to_owned()),
         _ => Program::Ottla(ottla::binary()),
     };
-    let mut node = Node::new(program, process::root().join("target/bench").join(name))?;
+    let mut node = Node::new(program, folder(name))?;
     files::remove_folder(&node.data())?;
     match side {
         Side::OttlaMemory => node.storage = Storage::Memory,
@@ -58,7 +63,11 @@ pub(crate) fn node(side: Side, other: Option<&Path>, name: &str) -> Result<Node,
 impl Broker {
     /// Starts it without data, and waits until it answers.
     pub(crate) fn start(side: Side, other: Option<&Path>) -> Result<Broker, String> {
-        let mut node = node(side, other, &side.to_string())?;
+        Broker::start_node(side, node(side, other, &side.to_string())?)
+    }
+
+    /// The same for the result of [`node`].
+    pub(crate) fn start_node(side: Side, mut node: Node) -> Result<Broker, String> {
         node.flags.push("--http=off".to_owned());
         node.set(PROMPT_CLEANUP);
         if side.is_kafka() {
@@ -67,6 +76,16 @@ impl Broker {
         }
         node.start()?;
         Ok(Broker { side, address: node.address().to_string(), _data: DataFolder(node.data()), node })
+    }
+
+    /// Stops it in the orderly way, and starts it on the same data.
+    pub(crate) fn restart(&mut self) -> Result<(), String> {
+        self.node.stop();
+        self.node.start()
+    }
+
+    pub(crate) fn data(&self) -> PathBuf {
+        self.node.data()
     }
 
     /// The id of its process.

@@ -21,6 +21,7 @@ pub(crate) mod produce;
 mod relay;
 pub(crate) mod start;
 pub(crate) mod transactions;
+pub(crate) mod volume;
 mod worker;
 
 /// Installs or builds the client that the work needs.
@@ -28,7 +29,7 @@ pub(crate) fn prepare(work: Work) -> Result<(), String> {
     match work {
         Work::Backlog(_, BacklogReader::RangedGets) => process::install_package("curl"),
         Work::Backlog(_, BacklogReader::Streams) => kafka::fetch_streams().map(drop),
-        Work::Backlog(..) | Work::CatchUp(_) => programs::build_librdkafka("data/backlog"),
+        Work::Backlog(..) | Work::CatchUp(_) | Work::Volume(_) => programs::build_librdkafka("data/backlog"),
         Work::Cluster(ClusterWork::Librdkafka { .. }) | Work::Librdkafka { .. } => {
             programs::build_librdkafka("data/perf")
         }
@@ -54,6 +55,7 @@ pub(crate) fn run(
         Work::Transactions(transactions) => transaction_client.measure(transactions, broker, millis),
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
         Work::Backlog(..) | Work::CatchUp(_) => Err("a backlog has processes of its own".to_owned()),
+        Work::Volume(_) => Err("a volume has a broker of its own".to_owned()),
         Work::Cluster(_) | Work::Pipeline(_) | Work::Fleet(_) | Work::Traffic(_) => {
             Err("a cluster has processes of its own".to_owned())
         }

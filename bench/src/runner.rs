@@ -9,6 +9,7 @@ use crate::measure::cluster::Clusters;
 use crate::measure::pipeline::Pipelines;
 use crate::measure::start::Starts;
 use crate::measure::transactions::TransactionClient;
+use crate::measure::volume::Volumes;
 use crate::programs;
 use crate::results::{Results, Series};
 use crate::scenario::{Case, Scenario, Schedule};
@@ -37,7 +38,7 @@ pub(crate) struct Selection {
     /// A round measures each case on each side once [default: that of the scenario]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: Option<u16>,
-    /// Half the size of the data of `backlog`.
+    /// The scale of the data of `backlog` and `volume`. A backlog is twice this size.
     #[arg(long, default_value_t = 1000)]
     megabytes: u64,
     /// Also measure this build of Ottla, as the sides whose names begin with other-.
@@ -90,7 +91,7 @@ impl Selection {
         let mut text = std::env::var(FLAGS).map_or(String::new(), |flags| format!("{FLAGS}='{flags}' "));
         text += &format!("cargo xtask bench {} --rounds {}", scenario.name, self.rounds(scenario));
         match scenario.cases[0].work {
-            Work::Backlog(..) => text += &format!(" --megabytes {}", self.megabytes),
+            Work::Backlog(..) | Work::Volume(_) => text += &format!(" --megabytes {}", self.megabytes),
             Work::Start(_) | Work::Fleet(_) | Work::Traffic(_) => {}
             _ => text += &format!(" --seconds {}", self.millis(scenario) as f64 / 1e3),
         }
@@ -114,6 +115,7 @@ pub(crate) struct Runner<'a> {
     clusters: Clusters,
     backlogs: Backlogs,
     pipelines: Pipelines,
+    volumes: Volumes,
     started: Instant,
 }
 
@@ -142,6 +144,7 @@ impl<'a> Runner<'a> {
             clusters: Clusters::default(),
             backlogs: Backlogs::default(),
             pipelines: Pipelines::default(),
+            volumes: Volumes::default(),
             started: Instant::now(),
         })
     }
@@ -165,6 +168,7 @@ impl<'a> Runner<'a> {
                 | Work::Pipeline(_)
                 | Work::Fleet(_)
                 | Work::Traffic(_)
+                | Work::Volume(_)
         ) {
             self.brokers.clear();
             sides.into_iter().for_each(|side| self.run_alone(scenario, &cases, side, &mut results));
@@ -202,6 +206,7 @@ impl<'a> Runner<'a> {
         }
         self.clusters = Clusters::default();
         self.backlogs = Backlogs::default();
+        self.volumes = Volumes::default();
     }
 
     fn round(&mut self, scenario: &Scenario, cases: &[Case], round: usize, results: &mut Results) {
@@ -251,6 +256,7 @@ impl<'a> Runner<'a> {
                 self.backlogs.measure(backlog, reader, side, 2 * megabytes * 1_000_000)
             }
             Work::CatchUp(client) => self.backlogs.catch_up(client, Duration::from_millis(300 * megabytes)),
+            Work::Volume(work) => self.volumes.measure(work, side, other, megabytes * 1_000_000),
             _ if side.is_kafka() => {
                 self.start_kafka(side)?;
                 let broker = self.brokers.get(&side).ok_or_else(|| format!("{side} does not run"))?;

@@ -9,6 +9,7 @@ mod headline;
 mod pipeline;
 mod produce;
 mod start;
+mod volume;
 
 /// In the order in which they run. Starts are first, while no other broker runs.
 pub(crate) fn all() -> Vec<Scenario> {
@@ -21,6 +22,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         pipeline::pipeline(),
         fleet::fleet(),
         backlog::backlog(),
+        volume::volume(),
     ]
 }
 

@@ -50,6 +50,22 @@ pub(crate) fn peak_mebibytes(process: u32) -> Result<f64, String> {
     Ok(first_number(process, "status", "VmHWM")? / 1024.0)
 }
 
+/// The bytes that a process has read from storage and written to it. Pages that were deleted in time don't count.
+pub(crate) fn storage_bytes(process: u32) -> Result<(f64, f64), String> {
+    let counter = |label| first_number(process, "io", label);
+    Ok((counter("read_bytes")?, counter("write_bytes")? - counter("cancelled_write_bytes")?))
+}
+
+/// Drops the clean pages of a file from the page cache. A file that a broker has removed meanwhile has none.
+pub(crate) fn evict_from_page_cache(path: &Path) {
+    #[cfg(target_os = "linux")]
+    if let Ok(file) = File::open(path) {
+        let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
+    }
+    #[cfg(not(target_os = "linux"))]
+    let _ = path;
+}
+
 /// All files below a folder. A file that a broker removes meanwhile is skipped.
 pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
     let mut paths = Vec::new();

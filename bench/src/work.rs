@@ -27,6 +27,20 @@ pub(crate) enum Work {
     Fleet(Fleet),
     /// The bytes between the nodes, while no other side runs.
     Traffic(Traffic),
+    /// Clients of a broker on a throttled volume, while no other side runs.
+    Volume(VolumeWork),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum VolumeWork {
+    /// Produce as fast as responses allow, while a consumer tails and retention deletes.
+    Produce { partitions: u32 },
+    /// Read a backlog with cold caches.
+    ReadAll,
+    /// The same for one of its partitions.
+    ReadOnePartition,
+    /// Read all of it while another topic is produced to and tailed.
+    ReadBesideProducer { bytes_per_second: u64 },
 }
 
 #[derive(Clone, Copy)]

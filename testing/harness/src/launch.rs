@@ -245,7 +245,7 @@ impl Node {
     }
 
     /// Sends SIGTERM, and waits for the end of the process.
-    pub(crate) fn stop(&mut self) {
+    pub fn stop(&mut self) {
         self.guard = None;
     }
 

@@ -1,0 +1,172 @@
+//! A loop device with the limits of a cloud's default volume, and the counters of its traffic.
+
+use crate::figures::Sample;
+use crate::system;
+use ottla_harness::{files, process};
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+/// The limits of AWS's gp3. There, reads and writes share them; here, each direction has its own.
+const BYTES_PER_SECOND: u64 = 125_000_000;
+const OPERATIONS_PER_SECOND: u64 = 3000;
+/// The root of version 1 of the controller. Unlike a group of the broker's own, it also limits the kernel's writeback.
+const CONTROLLER: &str = "/sys/fs/cgroup/blkio";
+/// The unit of /sys/dev/block/*/stat, whatever the device's own sectors are.
+const SECTOR_BYTES: f64 = 512.0;
+const COMMAND_LIMIT: Duration = Duration::from_secs(300);
+
+/// A file system on a throttled device. It is removed with its content when this is dropped.
+pub(super) struct Device {
+    mount_point: PathBuf,
+    /// `MAJOR:MINOR`.
+    number: String,
+}
+
+impl Device {
+    /// Mounts an empty ext4 of this size. That needs root.
+    pub(super) fn mount(mount_point: &Path, bytes: u64) -> Result<Device, String> {
+        // The limits of a group don't apply to the groups below it.
+        if !files::read("/proc/self/cgroup".as_ref())?.lines().any(|line| line.ends_with(":blkio:/")) {
+            return Err(
+                "this process is not in the root group of version 1 of the controller blkio".to_owned()
+            );
+        }
+        files::create_folder(mount_point)?;
+        let image = mount_point.with_extension("img");
+        let created = File::create(&image).and_then(|file| file.set_len(bytes));
+        created.map_err(|error| format!("cannot create {}: {error}", image.display()))?;
+        let attached = run(Command::new("losetup").args(["--find", "--show", "--direct-io=on"]).arg(&image));
+        // The open device keeps the image, and its space is freed when that is detached.
+        fs::remove_file(&image).map_err(|error| format!("cannot remove {}: {error}", image.display()))?;
+        let path = attached?;
+        let mounted = format_and_mount(path.trim(), mount_point);
+        // A mounted device is only marked, and detaches itself after the unmount.
+        let detached = run(Command::new("losetup").args(["--detach", path.trim()]));
+        mounted?;
+        let device = Device::at(mount_point).ok_or("the volume is not mounted")?;
+        detached?;
+        // Neither broker accepts a foreign folder among its data.
+        files::remove_folder(&mount_point.join("lost+found"))?;
+        device.limit(BYTES_PER_SECOND, OPERATIONS_PER_SECOND)?;
+        Ok(device)
+    }
+
+    /// Removes the device that an interrupted run has left at this folder.
+    pub(super) fn remove_leftover(mount_point: &Path) {
+        drop(Device::at(mount_point));
+    }
+
+    /// The loop device that is mounted exactly there.
+    fn at(mount_point: &Path) -> Option<Device> {
+        let id = mount_point.metadata().ok()?.dev();
+        if id == mount_point.parent()?.metadata().ok()?.dev() {
+            return None;
+        }
+        let number = format!("{}:{}", rustix::fs::major(id as _), rustix::fs::minor(id as _));
+        let is_loop = Path::new(&format!("/sys/dev/block/{number}/loop")).exists();
+        is_loop.then(|| Device { mount_point: mount_point.to_owned(), number })
+    }
+
+    /// Sets the limits of this device alone; 0 removes them.
+    fn limit(&self, bytes: u64, operations: u64) -> Result<(), String> {
+        for direction in ["read", "write"] {
+            for (unit, limit) in [("bps", bytes), ("iops", operations)] {
+                let rule = format!("{CONTROLLER}/blkio.throttle.{direction}_{unit}_device");
+                fs::write(&rule, format!("{} {limit}", self.number))
+                    .map_err(|error| format!("cannot write {rule}: {error}"))?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn traffic(&self) -> Result<Traffic, String> {
+        let path = format!("/sys/dev/block/{}/stat", self.number);
+        Traffic::parse(&files::read(path.as_ref())?).ok_or_else(|| format!("{path} has no counters"))
+    }
+}
+
+impl Drop for Device {
+    fn drop(&mut self) {
+        // The limits would apply to the next user of the device's number.
+        let lifted = self.limit(0, 0);
+        let unmounted = run(Command::new("umount").arg(&self.mount_point));
+        if let Err(error) = lifted.and(unmounted) {
+            eprintln!("bench: cannot remove the volume at {}: {error}", self.mount_point.display());
+        }
+    }
+}
+
+fn format_and_mount(device: &str, mount_point: &Path) -> Result<(), String> {
+    // Otherwise the kernel would initialize the tables during the measurement.
+    run(Command::new("mkfs.ext4").args(["-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", device]))?;
+    run(Command::new("mount").arg(device).arg(mount_point)).map(drop)
+}
+
+fn run(command: &mut Command) -> Result<String, String> {
+    process::output(command, COMMAND_LIMIT)
+}
+
+/// What has been read from storage and written to it so far.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Traffic {
+    read: f64,
+    written: f64,
+    /// Known only for a device.
+    operations: Option<f64>,
+}
+
+impl Traffic {
+    /// The traffic that Linux attributes to a process. It lacks the file system's journal.
+    pub(super) fn of_process(process: u32) -> Result<Traffic, String> {
+        let (read, written) = system::storage_bytes(process)?;
+        Ok(Traffic { read, written, operations: None })
+    }
+
+    fn parse(stat: &str) -> Option<Traffic> {
+        let numbers: Vec<f64> = stat.split_whitespace().map_while(|word| word.parse().ok()).collect();
+        let [reads, _merged, read_sectors, _millis, writes, _, written_sectors, ..] = numbers[..] else {
+            return None;
+        };
+        Some(Traffic {
+            read: read_sectors * SECTOR_BYTES,
+            written: written_sectors * SECTOR_BYTES,
+            operations: Some(reads + writes),
+        })
+    }
+
+    pub(super) fn bytes(self) -> f64 {
+        self.read + self.written
+    }
+
+    /// Adds the traffic since `before` to a sample.
+    pub(super) fn add_since(self, before: Traffic, sample: &mut Sample) {
+        let read = self.read - before.read;
+        let written = self.written - before.written;
+        sample.add("device_read", read);
+        sample.add("device_written", written);
+        sample.add("device_bytes", read + written);
+        if let Some((after, before)) = self.operations.zip(before.operations) {
+            sample.add("operations", after - before);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_counters_of_a_device_are_sectors_and_completed_requests() {
+        let traffic = Traffic::parse("  10 3 80 7  20 5 400 9 0 12 16 0 0 0 0 6 1\n");
+        assert_eq!(traffic, Some(Traffic { read: 40_960.0, written: 204_800.0, operations: Some(30.0) }));
+        assert_eq!(Traffic::parse("10 3 80"), None);
+    }
+
+    #[test]
+    fn an_ordinary_folder_is_no_leftover() {
+        assert!(Device::at(&process::root().join("bench")).is_none());
+    }
+}

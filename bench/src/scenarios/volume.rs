@@ -1,0 +1,34 @@
+//! What a record costs on a cloud's default volume, whose limits the disk of a test machine hides.
+
+use crate::scenario::{Case, Scenario};
+use crate::sides::Side::{KafkaCache, OttlaDisk};
+use crate::work::{VolumeWork, Work};
+
+const METHOD: &str = "The data lies in ext4 on a loop device that is limited to 125 MB/s and 3,000 operations per \
+    second in each direction, including the kernel's writeback. That needs root and version 1 of the cgroup controller \
+    blkio. Without them, nothing is throttled, the bytes are those that Linux attributes to the broker, and the report \
+    has no operations. A Java producer at default settings writes records of 1,000 bytes, and a Java consumer tails. \
+    The load is 20 times `--megabytes`, of which retention keeps a fifth. Its traffic is counted until the broker is \
+    idle. A backlog is twice `--megabytes` in 50 partitions. Before librdkafka reads it, the broker restarts and its \
+    files are evicted from the page cache. Bytes are those of the records' values.";
+
+pub(super) fn volume() -> Scenario {
+    let cases = [
+        ("produce to 12 partitions", VolumeWork::Produce { partitions: 12 }),
+        ("produce to 200 partitions", VolumeWork::Produce { partitions: 200 }),
+        ("backlog: all partitions", VolumeWork::ReadAll),
+        ("backlog: one partition", VolumeWork::ReadOnePartition),
+        (
+            "backlog: beside a producer of 30 MB/s",
+            VolumeWork::ReadBesideProducer { bytes_per_second: 30_000_000 },
+        ),
+    ];
+    Scenario {
+        name: "volume",
+        title: "Stock clients on a throttled volume, and the bytes that reach it",
+        method: METHOD,
+        millis: 0,
+        rounds: 1,
+        cases: cases.map(|(name, work)| Case::new(name, Work::Volume(work), &[KafkaCache, OttlaDisk])).into(),
+    }
+}
