@@ -13,6 +13,7 @@ mod backups;
 mod bucket;
 mod client;
 mod cluster;
+mod crash_points;
 mod exhausted_epochs;
 mod fetch;
 mod heartbeater;

@@ -292,6 +292,9 @@ impl Producer {
             return Ok(());
         }
         self.name_library().await;
+        if commit {
+            self.announce_commit();
+        }
         let request = EndTxnRequest {
             transactional_id: self.id.as_str().into(),
             producer_id: self.producer,

@@ -1,5 +1,6 @@
 //! The shared state of a run: the time, the trace, the history, and the connections to the broker.
 
+use crate::crash_points::CrashPoints;
 use crate::ledger::Ledger;
 use crate::lock::hold;
 use crate::network::Network;
@@ -67,6 +68,7 @@ pub(crate) struct World {
     pub(crate) queue: Mutex<QueueHistory>,
     pub(crate) registrations: Mutex<Registrations>,
     pub(crate) recoveries: Mutex<RecoveryHistory>,
+    pub(crate) crash_points: CrashPoints,
     pub(crate) figures: Figures,
 }
 
@@ -147,6 +149,7 @@ impl World {
             queue: Mutex::default(),
             registrations: Mutex::default(),
             recoveries: Mutex::default(),
+            crash_points: CrashPoints::default(),
             figures: Figures::default(),
         }
     }

@@ -2,6 +2,7 @@
 
 use super::events::{Cluster, Fault};
 use super::node::Order;
+use crate::crash_points::CrashPoint;
 use crate::plan::NODES;
 use crate::random::Random;
 use crate::world::rest;
@@ -12,6 +13,8 @@ use tokio::time::sleep;
 const SETTLING_TIME: Duration = Duration::from_millis(2500);
 /// Long enough for a takeover, and too short for a replica without a session to yield.
 const TAKEOVER_TIME: Duration = Duration::from_secs(4);
+/// A run may have no producer that can reach a crash point.
+const CRASH_POINT_TIME: Duration = Duration::from_millis(1500);
 
 /// The nodes by their parts.
 #[derive(Clone, Copy)]
@@ -27,9 +30,7 @@ impl Cluster {
         loop {
             sleep(SETTLING_TIME).await;
             rest(&mut random, 1000).await;
-            if random.per_mille(850) {
-                self.await_early_ack().await;
-            }
+            self.await_moment(&mut random).await;
             let Some(cast) = self.cast() else { continue };
             match random.within(0..6) {
                 0..=3 if self.world.plan.may_lose_steps() => self.lose_both(cast, &mut random).await,
@@ -47,6 +48,19 @@ impl Cluster {
             for node in 0..NODES {
                 self.recover(node);
             }
+        }
+    }
+
+    /// Usually returns at a moment at which a crash can do harm.
+    async fn await_moment(&self, random: &mut Random) {
+        if self.world.plan.may_lose_steps() && random.per_mille(600) {
+            let point = random.pick(&CrashPoint::ALL);
+            if self.world.crash_points.wait_for(point, CRASH_POINT_TIME).await {
+                return;
+            }
+        }
+        if random.per_mille(850) {
+            self.await_early_ack().await;
         }
     }
 

@@ -5,9 +5,11 @@
 
 use super::{Producer, Trouble};
 use crate::client::{Care, Client, PATIENCE};
+use crate::crash_points::CrashPoint;
 use crate::world::{World, count, rest};
 use ottla_checker::{OpId, Value};
 use ottla_wire::messages::{AddOffsetsToTxnRequest, ApiVersionsRequest};
+use std::sync::Arc;
 
 #[derive(Default)]
 pub(super) struct EarlyAcks {
@@ -30,11 +32,12 @@ impl Producer {
         }
     }
 
-    /// A third of the producers of transaction version 1 present themselves as Java 3, and the others as librdkafka.
+    /// Half of the producers of transaction version 1 present themselves as Java 3, and the others as librdkafka.
     pub(super) fn is_java_3(&self) -> bool {
         let plan = &self.client.world.plan;
-        let number = plan.seed + self.id.bytes().map(u64::from).sum::<u64>();
-        plan.has_early_acks() && !self.second && number.is_multiple_of(3)
+        // The lowest bit of the seed decides which crashes occur.
+        let number = plan.seed / 2 + self.id.bytes().map(u64::from).sum::<u64>();
+        plan.has_early_acks() && !self.second && number.is_multiple_of(2)
     }
 
     /// The broker grants permits only to the libraries that it knows.
@@ -56,14 +59,31 @@ impl Producer {
         let _ = self.client.ask(&request, 3, Care::Strict, PATIENCE).await;
     }
 
+    /// Call this just before a commit is sent.
+    pub(super) fn announce_commit(&self) {
+        if !self.second && self.may_lose_steps() {
+            let point = if self.is_java_3() { CrashPoint::JavaCommit } else { CrashPoint::LibrdkafkaCommit };
+            self.client.world.crash_points.reach(point);
+        }
+    }
+
     /// Sometimes ignores the response to a commit at version 1, and waits before the retry. The network alone rarely
     /// puts a crash between the two, where the retry looks like the commit of a lost transaction.
     pub(super) async fn misses_commit_response(&mut self) -> bool {
-        if self.second || !self.may_lose_steps() || !self.client.random.per_mille(50) {
+        if self.second || !self.may_lose_steps() {
             return false;
         }
-        if self.client.random.per_mille(300) {
+        let world = Arc::clone(&self.client.world);
+        let points = &world.crash_points;
+        if points.is_awaited(CrashPoint::LateStep) || self.client.random.per_mille(15) {
             self.deliver_late_step().await;
+            // The step matters only if it becomes durable.
+            rest(&mut self.client.random, 500).await;
+            points.reach(CrashPoint::LateStep);
+        } else if points.is_awaited(CrashPoint::MissedResponse) || self.client.random.per_mille(35) {
+            points.reach(CrashPoint::MissedResponse);
+        } else {
+            return false;
         }
         rest(&mut self.client.random, 2500).await;
         true
