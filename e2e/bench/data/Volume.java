@@ -140,8 +140,8 @@ public final class Volume {
     private synchronized String report(long sent, double seconds) {
         return String.format(
                 Locale.ROOT,
-                "requests=1 records=%d bytes=%d seconds=%f p50=%d p99=%d in_first_partition=%d",
-                sent, sent * RECORD_BYTES, seconds, microsOf(sent / 2), microsOf(sent * 99 / 100), inFirstPartition);
+                "requests=%d records=%d bytes=%d seconds=%f p50=%d p99=%d in_first_partition=%d",
+                sent, sent, sent * RECORD_BYTES, seconds, microsOf(sent / 2), microsOf(sent * 99 / 100), inFirstPartition);
     }
 
     /** The latency of the record with this rank, rounded up to a millisecond. */
