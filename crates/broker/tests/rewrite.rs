@@ -9,5 +9,6 @@ mod erasure;
 mod history;
 mod kept;
 mod race;
+mod reads;
 mod space;
 mod world;

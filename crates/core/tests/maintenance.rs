@@ -5,5 +5,6 @@
 mod backlog;
 mod host;
 mod month;
+mod reads;
 mod rules;
 mod store;

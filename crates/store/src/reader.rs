@@ -244,8 +244,13 @@ impl LogReader {
                     .0
                     .min(self.core.store.segment_end(at))
                     .min(at / BLOCK * BLOCK + SCAN_PIECE_BYTES);
-                show(LogPosition(at), &self.read_in_blocks(&(at..limit))?)?;
-                at = limit;
+                let mut piece = match self.core.recent.rest_of_group(at) {
+                    Some(bytes) => bytes,
+                    None => self.read_in_blocks(&(at..limit))?,
+                };
+                piece.truncate((limit - at) as usize);
+                show(LogPosition(at), &piece)?;
+                at += piece.len() as u64;
             }
         }
         Ok(())

@@ -111,12 +111,18 @@ impl RecentGroups {
 
     /// The bytes from `position` on, if the group that holds all of them is kept.
     pub(crate) fn get(&self, position: u64, len: usize) -> Option<Bytes> {
+        let mut bytes = self.rest_of_group(position).filter(|bytes| len <= bytes.len())?;
+        bytes.truncate(len);
+        Some(bytes)
+    }
+
+    /// The bytes from `position` to the end of their group, if it is kept.
+    pub(crate) fn rest_of_group(&self, position: u64) -> Option<Bytes> {
         let recent = self.recent.read();
         let after = recent.partition_point(|group| group.position <= position);
         let group = recent.get(after.checked_sub(1)?)?;
         let start = usize::try_from(position - group.position).ok()?;
-        let end = start.checked_add(len)?;
-        (end <= group.bytes.len()).then(|| group.bytes.slice(start..end))
+        (start < group.bytes.len()).then(|| group.bytes.slice(start..))
     }
 }
 

@@ -49,6 +49,7 @@ struct MediumState {
     generation: u64,
     chance: SplitMix64,
     steps: u64,
+    read_bytes: u64,
     faults: BTreeMap<u64, Fault>,
     fault_points: Vec<FaultPoint>,
     capacity: u64,
@@ -76,6 +77,7 @@ impl FaultMedium {
             generation: 0,
             chance: SplitMix64::new(seed),
             steps: 0,
+            read_bytes: 0,
             faults: BTreeMap::new(),
             fault_points: Vec::new(),
             capacity: u64::MAX,
@@ -93,6 +95,11 @@ impl FaultMedium {
     /// Number of calls so far.
     pub fn steps(&self) -> u64 {
         self.state().steps
+    }
+
+    /// The bytes that have been read so far, from all files.
+    pub fn read_bytes(&self) -> u64 {
+        self.state().read_bytes
     }
 
     /// Makes call number `step` fail (counted from 1, over the life of the medium).
@@ -160,6 +167,7 @@ impl FaultMedium {
             generation: 0,
             chance: SplitMix64::new(seed),
             steps: 0,
+            read_bytes: 0,
             faults: BTreeMap::new(),
             fault_points: Vec::new(),
             capacity: state.capacity,
@@ -384,11 +392,12 @@ struct FaultFile {
 
 impl MediumFile for FaultFile {
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let state = self.medium.step()?;
+        let mut state = self.medium.step()?;
         let written = &state.files[self.id].written;
         let rest = written.get(offset as usize..).unwrap_or_default();
         let len = rest.len().min(buf.len());
         buf[..len].copy_from_slice(&rest[..len]);
+        state.read_bytes += len as u64;
         Ok(len)
     }
 

@@ -58,7 +58,7 @@ pub(crate) fn options(more: &BTreeMap<String, String>) -> HostOptions {
         settings: Settings::from_configs(&configs).unwrap(),
         log: Options {
             segment_size: SEGMENT,
-            recent: 0,
+            recent: more.get("ottla.recent.bytes").map_or(0, |bytes| bytes.parse().unwrap()),
             zero_fill: false,
             threads: false,
             ..Options::disk()

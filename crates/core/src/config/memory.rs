@@ -27,7 +27,12 @@ pub(crate) const PRODUCER_BYTES: u64 = 320;
 /// The memory reserved per connection under any limit, in bytes. The rest is reserved only under a [larger
 /// limit](growth).
 const MIN_CONNECTION_BYTES: u64 = 3 << 10;
+/// The memory of the flush under any limit, in rewrite buffers.
+const MIN_FLUSH_BUFFERS: u64 = 2;
+/// The same if the limit leaves enough to spare. At the default sizes, it holds a whole segment.
+const MAX_FLUSH_BUFFERS: u64 = 4;
 
+const REWRITE_BUFFER: &str = "ottla.rewrite.buffer.bytes";
 const LARGEST_REQUEST: &str = "socket.request.max.bytes";
 const READ_CACHE: &str = "ottla.bucket.read.cache.bytes";
 const QUEUED_REQUESTS: &str = "queued.max.request.bytes";
@@ -50,8 +55,8 @@ const BUFFERS: [Buffer; 13] = [
     buffer(QUEUED_REQUESTS, 1),
     buffer("ottla.queued.max.response.bytes", 1),
     buffer("ottla.recent.bytes", 1),
-    // Two windows are sorted while producers wait, and the other jobs share a third.
-    buffer("ottla.rewrite.buffer.bytes", 3),
+    // The other jobs share one buffer.
+    buffer(REWRITE_BUFFER, MIN_FLUSH_BUFFERS + 1),
     buffer("log.cleaner.dedupe.buffer.size", 1),
     buffer("ottla.trace.bytes", 1),
     buffer("ottla.tail.max.batches", 32),
@@ -98,6 +103,8 @@ pub struct MemoryPlan {
     pub state: usize,
     /// The bytes of records that a process without a disk may hold.
     pub records: u64,
+    /// The bytes of batches from the log that a flush can sort at once.
+    pub flush: u64,
     /// The keys whose configured value does not fit, each with its effective value.
     pub corrected: Vec<(&'static str, u64)>,
     pub(super) threads: ThreadPlan,
@@ -118,6 +125,7 @@ impl MemoryPlan {
             limit,
             state: 0,
             records: 0,
+            flush: 0,
             corrected: Vec::new(),
             threads,
             values: BTreeMap::new(),
@@ -150,9 +158,8 @@ impl MemoryPlan {
             plan.values.insert(key, (base(key) + more as u64).max(least));
         }
         let remaining = divisible.saturating_sub(bytes(&|key| plan.value(key).unwrap_or(0)));
-        let window = plan.value("ottla.rewrite.buffer.bytes").unwrap_or(0);
-        let windows = plan.threads.fit_windows(window, (remaining as u64).saturating_sub(limit / 8) / 8);
-        let mut remaining = (remaining - u128::from(windows)).max(u128::from(limit / 8));
+        let for_flush = plan.size_flush((remaining as u64).saturating_sub(limit / 8) / 8);
+        let mut remaining = (remaining - u128::from(for_flush)).max(u128::from(limit / 8));
         if process.has_bucket {
             let wanted = given(READ_CACHE).unwrap_or(default(READ_CACHE).min(remaining as u64 / 4));
             let cache = wanted.min(remaining as u64 - limit / 8);
@@ -174,6 +181,17 @@ impl MemoryPlan {
         plan.corrected =
             plan.values.clone().into_iter().chain(threads.values()).filter(is_corrected).collect();
         plan
+    }
+
+    /// Sets the memory of the flush, and returns how many of `spare_bytes` it takes.
+    fn size_flush(&mut self, spare_bytes: u64) -> u64 {
+        let buffer = self.value(REWRITE_BUFFER).unwrap_or(0);
+        let has_room = (MAX_FLUSH_BUFFERS - MIN_FLUSH_BUFFERS) * buffer <= spare_bytes;
+        let buffers = if has_room { MAX_FLUSH_BUFFERS } else { MIN_FLUSH_BUFFERS };
+        self.flush = buffers * buffer;
+        // Each thread reads data objects into a buffer of its own.
+        self.threads.rewrite = self.threads.rewrite.min(buffers as usize);
+        (buffers - MIN_FLUSH_BUFFERS) * buffer
     }
 
     /// The effective value of a key that sizes a buffer, or `None` for other keys.

@@ -347,7 +347,13 @@ mod tests {
         assert_eq!(on(16, 4096).threads(), ThreadPlan { network: 16, io: 16, rewrite: 4 });
         assert_eq!(on(16, 1024).threads(), ThreadPlan { network: 8, io: 8, rewrite: 2 });
         assert_eq!(on(64, 256).memory, on(2, 256).memory);
-        assert_eq!((on(2, 4096).memory.state - on(16, 4096).memory.state) >> 20, (14 * 16 + 64) * 4 / 5);
+        assert_eq!((on(2, 4096).memory.state - on(16, 4096).memory.state) >> 20, 14 * 16 * 4 / 5);
+    }
+
+    #[test]
+    fn the_flush_sorts_a_whole_segment_if_the_limit_leaves_room() {
+        let flush = |limit: u64| settings(limit * MIB, &[]).memory.flush / MIB;
+        assert_eq!([128, 1024, 1536, 65_536].map(flush), [8, 64, 128, 128]);
     }
 
     #[test]

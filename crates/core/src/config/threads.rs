@@ -13,7 +13,7 @@ const NETWORK_THREAD_BYTES: u64 = 4 * MIB;
 const IO_THREAD_BYTES: u64 = 12 * MIB;
 /// Further threads may take an eighth of the limit above this many bytes.
 const SMALL_LIMIT: u64 = 256 * MIB;
-/// A segment has four windows of the default size, so more threads would find no work.
+/// A segment has four rewrite buffers of the default size, so more threads would find no work.
 const MAX_REWRITE_THREADS: usize = 4;
 
 /// The numbers of threads in force. Each is at least 1.
@@ -44,14 +44,6 @@ impl ThreadPlan {
     /// The memory of the threads that the fixed part does not include, in bytes.
     pub(super) fn bytes(&self) -> u64 {
         further_bytes(self.network as u64, self.io as u64)
-    }
-
-    /// Each rewriting thread sorts in a window, and the buffers include two. Keeps the threads whose further windows
-    /// fit into `spare_bytes`, and returns the bytes of those windows.
-    pub(super) fn fit_windows(&mut self, window_bytes: u64, spare_bytes: u64) -> u64 {
-        let further = (self.rewrite.saturating_sub(2) as u64).min(spare_bytes / window_bytes.max(1));
-        self.rewrite = self.rewrite.min(2) + further as usize;
-        further * window_bytes
     }
 
     /// The two keys with their values in force.

@@ -27,6 +27,8 @@ const BUSY_INTERVAL: Millis = Millis(10_000);
 pub(super) struct FlushLane {
     /// The plan that is being made, or the rest of one that did not fit into the last job.
     plan: Option<TailPlan>,
+    /// The last job took only the oldest batches of a flush that ends here.
+    unfinished: Option<LogPosition>,
     pub(super) is_running: bool,
     /// The last job has failed, so there is no telling when the tail will have room.
     pub(super) is_stuck: bool,
@@ -62,6 +64,7 @@ impl FlushLane {
         let slots = conditions.written_slots.filter(|_| partitions.tail_entries() > 0);
         self.unflushed_since = slots.map(|slots| self.unflushed_since.unwrap_or((now, slots)));
         self.plan.is_some()
+            || self.unfinished.is_some()
             || self.for_erasure.is_some()
             || !self.for_compaction.is_empty()
             || self.due(now, partitions, limits, conditions).is_some()
@@ -111,25 +114,37 @@ impl FlushLane {
             if due.is_some() {
                 self.busy_until = context.now.after(BUSY_INTERVAL);
             }
-            let below = due.max(self.for_erasure);
+            let below = due.max(self.for_erasure).max(self.unfinished);
             // The two kinds alternate. Both shorten the tail.
             self.served_compaction =
                 !self.for_compaction.is_empty() && (below.is_none() || !self.served_compaction);
             if self.served_compaction {
                 let mut plan = TailPlan::new(context.conditions.durable, max_batches).within(max_bytes);
-                for (at, last) in self.for_compaction.drain(..) {
+                for &(at, last) in &self.for_compaction {
                     shard.partitions().plan_tail_through(shard.catalog(), &mut plan, at, last);
+                }
+                if !fit_into_memory(context, &mut plan) {
+                    self.for_compaction.clear();
                 }
                 context.wake_at(context.now);
                 return context.tail_job(plan.ranges);
             }
             self.for_erasure = None;
+            self.unfinished = None;
             self.unflushed_since = None;
             self.plan = Some(TailPlan::new(below?, max_batches));
         }
         let mut plan = self.plan.take()?.within(max_bytes);
         if !shard.plan_tail(&mut plan, PARTITIONS_PER_POLL) {
             self.plan = Some(plan);
+            actions.push(Action::Continue);
+            return None;
+        }
+        if !context.conditions.is_scarce
+            && let Some(half) = plan.older_half(shard.partitions(), context.limits.storage.segment_bytes)
+        {
+            self.unfinished.get_or_insert(plan.below);
+            self.plan = Some(half);
             actions.push(Action::Continue);
             return None;
         }
@@ -141,6 +156,9 @@ impl FlushLane {
             self.paused_until = Some(context.now.after(SHORT_PAUSE));
         }
         self.adopt(context, &mut plan, actions);
+        if fit_into_memory(context, &mut plan) {
+            self.unfinished.get_or_insert(plan.below);
+        }
         context.tail_job(plan.ranges)
     }
 
@@ -169,6 +187,10 @@ impl FlushLane {
     pub(super) fn finish_job(&mut self, now: Millis, report: Option<&JobReport>) {
         self.is_running = false;
         self.is_stuck = report.is_none();
+        if self.is_stuck {
+            // The next attempt is planned afresh, because the disk may have filled up.
+            self.unfinished = None;
+        }
         match report {
             None => self.pause(now),
             // Its records were deleted meanwhile, or the log has refused them and would do so again.
@@ -180,6 +202,12 @@ impl FlushLane {
     fn pause(&mut self, now: Millis) {
         self.paused_until = Some(now.after(RETRY_DELAY));
     }
+}
+
+/// Cuts a plan down to what its job can sort in one pass over the log. Returns whether batches are left for another job.
+fn fit_into_memory(context: &Context<'_>, plan: &mut TailPlan) -> bool {
+    // On a nearly full disk, the job that borrows the reserve must empty its segment, or the space would not return.
+    !context.conditions.is_scarce && plan.keep_oldest(context.shard.catalog().settings().memory.flush)
 }
 
 /// The position up to which the tail is due to be flushed. It is due when it has reached half of its limit, in whole
@@ -212,9 +240,6 @@ pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditi
 }
 
 /// Where the next flush ends, if sealed segments fill at least a quarter of the tail's limit.
-///
-/// A flush reads through its range of the log once for each buffer that it fills, so its reads grow with the square of
-/// that range. A long log is therefore flushed a few segments at a time.
 #[inline]
 fn end_of_oldest_segments(
     partitions: &Partitions,

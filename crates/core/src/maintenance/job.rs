@@ -59,6 +59,8 @@ pub struct Job {
     pub cost: JobCost,
     /// The memory that it may read into, in bytes.
     pub memory_bytes: u64,
+    /// If its batches in the log have at most this many bytes, it may hold them all at once.
+    pub log_memory_bytes: u64,
     /// Its output may fit only with [`super::Conditions::reserve_bytes`].
     pub borrows_reserve: bool,
     /// What it does.

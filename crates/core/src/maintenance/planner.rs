@@ -226,10 +226,11 @@ impl Planner {
             reserved_bytes: if reserves { cost.bytes } else { 0 },
         };
         self.running.insert(id, running);
-        let memory_bytes =
-            if is_flush { shard.catalog().settings().rewrite_buffer } else { self.limits.read_bytes };
+        let settings = shard.catalog().settings();
+        let memory_bytes = if is_flush { settings.rewrite_buffer } else { self.limits.read_bytes };
+        let log_memory_bytes = if is_flush { settings.memory.flush } else { memory_bytes };
         let borrows_reserve = matches!(task, Task::Tail(_)) && cost.bytes <= conditions.reserve_bytes;
-        Job { id, kind: lane.kind(), cost, memory_bytes, borrows_reserve, task }
+        Job { id, kind: lane.kind(), cost, memory_bytes, log_memory_bytes, borrows_reserve, task }
     }
 
     /// Ends a job whose parts have been installed, or that has failed. Poll afterwards.

@@ -14,6 +14,7 @@ mod adopt;
 mod erase;
 mod install;
 mod merge;
+mod narrow;
 
 pub use adopt::{AdoptBatches, AdoptionLimits};
 pub use erase::Deletion;
@@ -115,6 +116,12 @@ impl TailRange {
     /// Bytes of the batches as clients see them.
     pub fn bytes(&self) -> u64 {
         self.batches.iter().map(|batch| u64::from(super::batch_size::size(batch))).sum()
+    }
+
+    /// Bytes of those batches that lie in the log.
+    pub fn log_bytes(&self) -> u64 {
+        let in_log = self.batches.iter().filter(|batch| matches!(batch.place, BatchPlace::Log { .. }));
+        in_log.map(|batch| u64::from(super::batch_size::size(batch))).sum()
     }
 
     /// What is to be installed in place of the batches.

@@ -1,5 +1,6 @@
 //! A model of the host: appends batches without bytes, polls the planner, and lets its jobs take time.
 
+use crate::maintenance::reads::read_bytes;
 use crate::maintenance::store::Store;
 use bytes::Bytes;
 use ottla_core::catalog::{CreateTopics, NewTopic};
@@ -56,6 +57,7 @@ pub(crate) struct Host {
     pub(crate) largest_job: JobCost,
     pub(crate) holes: Vec<(u64, Range<u64>)>,
     written: BTreeMap<JobKind, u64>,
+    read: BTreeMap<JobKind, u64>,
     storage: Storage,
     is_erasing: bool,
     last_pass: Millis,
@@ -92,6 +94,7 @@ impl Host {
             largest_job: JobCost::default(),
             holes: Vec::new(),
             written: BTreeMap::new(),
+            read: BTreeMap::new(),
             storage,
             is_erasing: false,
             last_pass: now,
@@ -109,6 +112,10 @@ impl Host {
 
     pub(crate) fn written(&self, kind: JobKind) -> u64 {
         self.written.get(&kind).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn read(&self, kind: JobKind) -> u64 {
+        self.read.get(&kind).copied().unwrap_or(0)
     }
 
     pub(crate) fn partition(&self, at: TopicPartition) -> &Partition {
@@ -295,6 +302,7 @@ impl Host {
         let outcome = if self.failing.contains(&job.kind) {
             Err(JobFailure::default())
         } else {
+            *self.read.entry(job.kind).or_default() += read_bytes(&job, self.storage);
             let mut output = self.store.execute(job.task);
             *self.written.entry(job.kind).or_default() += output.written_bytes();
             let command = PartitionCommand::InstallParts(InstallParts { installs: output.installs });

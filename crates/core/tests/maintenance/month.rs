@@ -103,6 +103,9 @@ impl Case {
             JobKind::ALL.map(|kind| per_byte(host.written(kind)));
         let erasure = erasure + per_byte(host.pass_bytes);
         let written = per_byte(host.log_bytes) * (1.0 + SNAPSHOT_SHARE) + flush + merge + reclaim + erasure;
+        let counted = JobKind::ALL.into_iter().filter(|kind| *kind != JobKind::Compaction);
+        let read = per_byte(counted.map(|kind| host.read(kind)).sum());
+        let flush_read = per_byte(host.read(JobKind::Flush));
         let retained: u64 = host.shard.partitions().iter().map(|(_, partition)| partition.bytes()).sum();
         let stored: u64 = host.store.files.keys().map(|run| host.store.size(*run).end).sum();
         let debt = |kind| host.planner.debt_bytes(host.now, &host.shard, &host.conditions, kind);
@@ -110,7 +113,8 @@ impl Case {
         let job = host.largest_job;
         println!(
             "{}, {:.2} TiB retained, {} partitions, batches of {} KiB: {written:.2} bytes written per byte (merges {merge:.2}, \
-             reclaiming {reclaim:.3}, erasure {erasure:.3}), compaction {compaction:.2}; largest job {} MiB, {} requests; \
+             reclaiming {reclaim:.3}, erasure {erasure:.3}), compaction {compaction:.2}; \
+             {read:.2} bytes read per byte (flushes {flush_read:.2}); largest job {} MiB, {} requests; \
              {} runs, {} parts, index {} MiB, snapshot {} MiB; tail at most {} % full",
             if self.storage.has_bucket { "bucket" } else { "disk" },
             retained as f64 / TIB as f64,
@@ -128,6 +132,7 @@ impl Case {
         assert!((expected..expected * 5 / 4).contains(&retained), "{retained} bytes retained");
         assert!(stored < retained * 5 / 4, "{stored} bytes stored");
         assert!(written <= 4.0 && merge > 0.0 && compaction > 0.0);
+        assert!(flush_read < 1.02, "flushes read {flush_read} bytes per byte");
         assert!(job.bytes <= GIB && job.parts <= MAX_JOB_PARTS && job.requests <= MAX_JOB_REQUESTS);
         assert!(highest_level < 1000, "producers would have waited");
         assert!(debt < retained / 10, "{debt} bytes of debt");

@@ -1,6 +1,7 @@
 //! One job: writes runs, without the lock of the state machine. If it fails, it removes the files that it has written.
 
 use super::error::{JobError, is_damage};
+use super::log_window::SharedWindow;
 use super::pace::Steps;
 use ottla_core::maintenance::{JobReport, PartPlace};
 use ottla_core::partitions::{Install, RetentionClass};
@@ -40,6 +41,8 @@ pub(super) struct Job {
     pub(super) reader: LogReader,
     /// The memory that it reads into, in bytes.
     pub(super) buffer: u64,
+    /// None unless all its batches from the log fit into memory at once.
+    pub(super) window: Option<SharedWindow>,
     pub(super) pace: Steps,
 }
 

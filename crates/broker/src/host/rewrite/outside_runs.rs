@@ -46,6 +46,6 @@ pub(in crate::host) fn write_runs(
 ) -> Result<InstallParts, JobError> {
     let pace = Pace::new(reader.clone(), false).begin(true);
     let mut output = Output::new(reader.runs());
-    Job { runs: reader.runs(), reader, buffer, pace }.write_tail(ranges, &mut output)?;
+    Job { runs: reader.runs(), reader, buffer, window: None, pace }.write_tail(ranges, &mut output)?;
     Ok(InstallParts { installs: output.finish()?.installs })
 }

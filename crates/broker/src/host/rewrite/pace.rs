@@ -33,8 +33,6 @@ pub(super) struct Steps {
     bytes: u64,
     /// Producers wait for this job when the tail is full.
     is_flush: bool,
-    /// Several threads share the job, so each has memory for one window only.
-    pub(super) is_shared: bool,
 }
 
 impl Pace {
@@ -64,7 +62,6 @@ impl Pace {
             backoff: self.backoff.clone(),
             bytes: 0,
             is_flush,
-            is_shared: false,
         }
     }
 }
@@ -86,11 +83,6 @@ impl Steps {
             std::thread::sleep(self.backoff.pause(self.reader.stats().syncs.view()).max(for_flush));
         }
         Ok(())
-    }
-
-    /// Whether producers wait for this job, and it may use a second thread.
-    pub(super) fn is_urgent(&self) -> bool {
-        self.threads && !self.is_shared && self.is_hurried()
     }
 
     /// Whether this is a flush, and producers are throttled or soon will be.

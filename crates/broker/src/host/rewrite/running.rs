@@ -3,6 +3,7 @@
 use super::Rewriter;
 use super::error::{JobError, catching_panics};
 use super::job::{Job, JobResult};
+use super::log_window::SharedWindow;
 use super::shares::{Progress, SharedJob};
 use crate::host::Message;
 use crate::observe::serial_time::count_cpu;
@@ -40,18 +41,21 @@ struct Installation {
 
 impl Rewriter {
     pub(super) fn start(&mut self, now: Millis, planned: maintenance::Job) {
-        let maintenance::Job { id, kind, cost, memory_bytes, borrows_reserve, task } = planned;
+        let maintenance::Job { id, kind, cost, memory_bytes, log_memory_bytes, borrows_reserve, task } =
+            planned;
         tracing::debug!(id = id.0, ?kind, bytes = cost.bytes, parts = cost.parts, "job started");
-        let job = Job {
+        let mut job = Job {
             runs: self.runs.clone(),
             reader: self.reader.clone(),
             buffer: memory_bytes,
+            window: None,
             pace: self.pace.begin(kind == JobKind::Flush),
         };
         let workers = Arc::clone(&self.workers);
         let position = self.reader.end();
         let max_shares = self.max_shares;
         let divide = move || {
+            job.window = SharedWindow::for_task(&task, log_memory_bytes);
             let loan = borrows_reserve.then(|| job.reader.borrow_reserve()).flatten();
             SharedJob::divide(job, task, cost.bytes, &workers, position, max_shares).with_loan(loan)
         };

@@ -25,6 +25,8 @@ const BASE_ALLOWANCE: Duration = Duration::from_millis(500);
 const BYTES_PER_MILLI: u64 = 32 << 10;
 /// Multiplies that allowance while no producer is waiting.
 const RELAXED_FACTOR: u32 = 60;
+/// Dividing a flush among replicas may add one byte of downloads for this many bytes of the flush.
+const BYTES_PER_REPEATED_BYTE: u64 = 8;
 
 /// The effect of one step of a job.
 pub(super) enum Progress {
@@ -102,7 +104,10 @@ impl SharedJob {
         let idle = workers.idle_count();
         let is_delegated = idle > 0 && matches!(task, Task::Tail(_) | Task::Merge(_) | Task::Compact(_));
         let tasks = match task {
-            Task::Tail(ranges) if is_delegated => split_tail(ranges, idle, job.buffer),
+            Task::Tail(ranges) if is_delegated => {
+                let count = idle.min(max_replicas(&ranges));
+                split_tail(ranges, count, job.buffer)
+            }
             // More runs mean more merging later, which pays only if producers would be throttled.
             Task::Tail(ranges) if job.pace.is_hurried() => split_tail(ranges, threads, job.buffer),
             Task::Compact(work) if !is_delegated => {
@@ -112,7 +117,6 @@ impl SharedJob {
             }
             task => vec![task],
         };
-        job.pace.is_shared = tasks.len() > 1 && !is_delegated;
         let mut shared = SharedJob {
             shares: Vec::new(),
             runs: job.runs.clone(),
@@ -213,6 +217,14 @@ impl SharedJob {
         self.runs.remove(&unused);
         failure.map_or(Ok(all), Err)
     }
+}
+
+/// How many replicas may share a flush. Each downloads only its own ranges of the data objects, but all of the slots,
+/// which are not sorted. So a flush is divided only while those repeated downloads stay negligible.
+fn max_replicas(ranges: &[TailRange]) -> usize {
+    let bytes: u64 = ranges.iter().map(TailRange::bytes).sum();
+    let log_bytes: u64 = ranges.iter().map(TailRange::log_bytes).sum();
+    1 + (bytes / BYTES_PER_REPEATED_BYTE / log_bytes.max(1)) as usize
 }
 
 /// At most `count` shares of about the same size, and of at least `min_bytes` except for the last one.

@@ -1,46 +1,20 @@
-//! Rewriting of the tail: batches of the log go into runs. The log has them in the order of arrival, a run by
-//! partition. So the job reads through the log, collects in memory as many of the next batches of the run as fit, and
-//! then writes them in the run's order. While producers wait for the job, a second thread collects the next window
-//! during that write.
+//! Copies batches from the log and from data objects into runs.
+//!
+//! The log holds batches in the order of their arrival, and a run holds them by partition. A flush is planned so that
+//! all its batches from the log fit into memory, and reads them in one pass. Any larger job makes a pass for each buffer
+//! that it fills. Data objects are sorted already, so they are always read one buffer at a time.
 
 use super::error::JobError;
 use super::job::{BatchToWrite, Job, OpenPart, Output};
-use super::overlap::read_and_write;
-use super::pace::Steps;
+use super::log_window::LogWindow;
 use crate::host::stored::{marker_bytes, read_objects};
 use bytes::Bytes;
 use ottla_core::partitions::{Install, TailRange};
-use ottla_store::{BatchHead, JobMemory, LogReader, PartCutter, ReadMode};
-use ottla_types::LogPosition;
+use ottla_store::{BatchHead, PartCutter, ReadMode};
 use ottla_types::record::{BatchPlace, StoredBatch};
-
-/// A gap between two batches that is no longer than this is read too, because a seek costs more.
-const GAP: u64 = 256 << 10;
 
 /// A batch and the number of its range.
 type RangedBatch<'a> = (usize, &'a StoredBatch);
-
-/// Batches in the order of the run.
-#[derive(Default)]
-struct Window {
-    memory: JobMemory,
-    /// Where each batch ends in the memory.
-    ends: Vec<usize>,
-}
-
-/// Where a batch lies in the log, and where it belongs in the memory.
-#[derive(Clone, Copy)]
-struct Place {
-    position: u64,
-    size: usize,
-    at: usize,
-}
-
-impl Place {
-    fn end(&self) -> u64 {
-        self.position + self.size as u64
-    }
-}
 
 /// The range that is being written.
 struct Open {
@@ -62,33 +36,34 @@ impl Job {
         let all: Vec<RangedBatch<'_>> =
             all.flat_map(|(number, range)| range.batches.iter().map(move |batch| (number, batch))).collect();
         let mut output = TailOutput { ranges, runs, open: None };
-        let reader = self.reader.clone();
-        let mut pace = self.pace.clone();
-        let urgency = self.pace.clone();
-        read_and_write(
-            &split(&all, self.buffer),
-            || urgency.is_urgent(),
-            |batches, window: &mut Window| window.gather(batches, &reader, &mut pace),
-            |batches, window| self.write_window(batches, window, &mut output),
-        )?;
+        let mut own = LogWindow::default();
+        let shared =
+            self.window.as_ref().map(|window| window.load(&self.reader, &mut self.pace)).transpose()?;
+        for batches in split(&all, self.buffer) {
+            if shared.is_none() {
+                own.select(batches.iter().map(|(_, batch)| *batch));
+                own.load(&self.reader, &mut self.pace)?;
+            }
+            self.write_window(batches, shared.as_deref().unwrap_or(&own), &mut output)?;
+        }
         close(output.open, output.runs)
     }
 
     fn write_window(
         &mut self,
         batches: &[RangedBatch<'_>],
-        window: &Window,
+        window: &LogWindow,
         TailOutput { ranges, runs, open }: &mut TailOutput<'_>,
     ) -> Result<(), JobError> {
         let stored: Vec<_> = batches.iter().map(|(_, batch)| *batch).collect();
         let mut in_objects = read_objects(&self.reader, &stored, ReadMode::Blocking)?.into_iter();
-        for (index, (number, batch)) in batches.iter().enumerate() {
+        for (number, batch) in batches {
             if open.as_ref().is_none_or(|open| open.number != *number) {
                 close(open.take(), runs)?;
                 *open = ranges.get(*number).map(|range| begin(*number, range, runs)).transpose()?;
             }
             if let Some(open) = open {
-                self.write(batch, window.get(index), &mut in_objects, open, runs)?;
+                self.write(batch, window, &mut in_objects, open, runs)?;
             }
         }
         Ok(())
@@ -97,7 +72,7 @@ impl Job {
     fn write(
         &mut self,
         batch: &StoredBatch,
-        bytes: &[u8],
+        window: &LogWindow,
         in_objects: &mut impl Iterator<Item = Bytes>,
         open: &mut Open,
         output: &mut Output,
@@ -105,6 +80,7 @@ impl Job {
         let owned;
         let bytes = match batch.place {
             BatchPlace::Log { position, .. } => {
+                let bytes = window.get(position);
                 check(batch, bytes).map_err(|what| JobError::Damaged { position: position.0, what })?;
                 bytes
             }
@@ -121,56 +97,6 @@ impl Job {
         let moved = BatchToWrite { bytes, base_offset, last_offset, max_timestamp, appended };
         output.push(&mut open.part, &mut open.install, moved)?;
         self.pace.step(bytes.len() as u64)
-    }
-}
-
-impl Window {
-    /// Fills the window with the batches that lie in the log.
-    fn gather(
-        &mut self,
-        wanted: &[RangedBatch<'_>],
-        reader: &LogReader,
-        pace: &mut Steps,
-    ) -> Result<(), JobError> {
-        let mut places = Vec::with_capacity(wanted.len());
-        let mut at = 0;
-        self.ends.clear();
-        for (_, batch) in wanted {
-            if let BatchPlace::Log { position, size } = batch.place {
-                places.push(Place { position: position.0, size: size as usize, at });
-                at += size as usize;
-            }
-            self.ends.push(at);
-        }
-        if self.memory.len() < at {
-            // The old buffer is dropped first, and the new one is no larger than needed: both at once would take too
-            // much memory.
-            self.memory = JobMemory::default();
-            self.memory = JobMemory::new(at);
-        }
-        places.sort_unstable_by_key(|place| place.position);
-        let segment = |place: &Place| reader.segment_of(LogPosition(place.position));
-        let is_near =
-            |one: &Place, next: &Place| next.position <= one.end() + GAP && segment(one) == segment(next);
-        let range =
-            |near: &[Place]| Some(LogPosition(near.first()?.position)..LogPosition(near.last()?.end()));
-        let ranges: Vec<_> = places.chunk_by(is_near).filter_map(range).collect();
-        let mut remaining = &places[..];
-        let mut paced = Ok(());
-        let scanned = reader.scan(&ranges, &mut |position, piece| {
-            remaining = copy(remaining, position.0, piece, &mut self.memory);
-            paced = pace.step(piece.len() as u64);
-            if paced.is_err() { Err(std::io::ErrorKind::Interrupted.into()) } else { Ok(()) }
-        });
-        paced?;
-        Ok(scanned?)
-    }
-
-    /// The bytes of a batch; none for a batch without bytes in the log (a marker).
-    fn get(&self, index: usize) -> &[u8] {
-        let end = self.ends.get(index).copied().unwrap_or(0);
-        let start = index.checked_sub(1).and_then(|before| self.ends.get(before)).copied().unwrap_or(0);
-        self.memory.get(start..end).unwrap_or_default()
     }
 }
 
@@ -198,30 +124,6 @@ fn fitting(batches: &[RangedBatch<'_>], most: u64) -> usize {
     batches.iter().take_while(|batch| fits(batch)).count().max(1).min(batches.len())
 }
 
-/// Copies what a piece of the log has of these batches, which come in the order of the log; returns those that are not
-/// complete.
-fn copy<'a>(batches: &'a [Place], position: u64, piece: &[u8], memory: &mut [u8]) -> &'a [Place] {
-    let end = position + piece.len() as u64;
-    let mut left = batches;
-    for (number, place) in batches.iter().enumerate() {
-        if place.position >= end {
-            break;
-        }
-        let from = place.position.max(position);
-        let to = place.end().min(end);
-        let target = place.at + (from - place.position) as usize;
-        let source = piece.get((from - position) as usize..(to - position) as usize);
-        if let (Some(source), Some(target)) = (source, memory.get_mut(target..target + (to - from) as usize))
-        {
-            target.copy_from_slice(source);
-        }
-        if place.end() <= end {
-            left = batches.get(number + 1..).unwrap_or_default();
-        }
-    }
-    left
-}
-
 /// Whether these are the bytes of the batch, whole.
 fn check(batch: &StoredBatch, bytes: &[u8]) -> Result<(), String> {
     let head = BatchHead::read(bytes).map_err(|fault| fault.to_string())?;
@@ -244,29 +146,4 @@ fn close(open: Option<Open>, output: &mut Output) -> Result<(), JobError> {
         output.installs(install);
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn batches_are_put_together_from_pieces_in_which_they_lie_by_chance() {
-        let log: Vec<u8> = (0..=255).collect();
-        let places = [
-            Place { position: 3, size: 10, at: 20 },
-            Place { position: 13, size: 1, at: 0 },
-            Place { position: 20, size: 19, at: 1 },
-        ];
-        for piece in 1..40 {
-            let mut memory = vec![0; 30];
-            let mut left = &places[..];
-            for (number, bytes) in log[3..39].chunks(piece).enumerate() {
-                left = copy(left, 3 + (number * piece) as u64, bytes, &mut memory);
-            }
-            assert!(left.is_empty());
-            let expected: Vec<u8> = (13..14).chain(20..39).chain(3..13).collect();
-            assert_eq!(memory, expected, "pieces of {piece}");
-        }
-    }
 }

@@ -12,6 +12,7 @@ use super::assignment::{JobAssignment, JobOutcome};
 use super::error::JobError;
 use super::execution::Execution;
 use super::job::{Job, JobResult};
+use super::log_window::SharedWindow;
 use super::pace::Pace;
 use ottla_core::config::Settings;
 use ottla_core::maintenance::Task;
@@ -81,7 +82,8 @@ pub(crate) async fn run_for_leader(
     // A replica has no syncs to yield to, and does not know how full the tail is.
     pace.0.set_hurried(matches!(task, Task::Tail(_)));
     let runs = reader.runs().with_numbers(assignment.first_run..assignment.end_run);
-    let job = Job { runs, reader, buffer: settings.rewrite_buffer, pace: pace.0.begin(true) };
+    let window = SharedWindow::for_task(&task, settings.memory.flush);
+    let job = Job { runs, reader, buffer: settings.rewrite_buffer, window, pace: pace.0.begin(true) };
     match execute(Execution::new(job, task)).await {
         // Only the leader knows whether a run should exist, so it confirms damage itself.
         Ok(result) => result.report.damaged.is_empty().then(|| JobOutcome::of(result)),
