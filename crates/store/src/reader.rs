@@ -250,7 +250,8 @@ impl LogReader {
                 };
                 piece.truncate((limit - at) as usize);
                 show(LogPosition(at), &piece)?;
-                at += piece.len() as u64;
+                // A group in memory lacks its padding. Any other piece ends with a block or with the range.
+                at = (at + piece.len() as u64).next_multiple_of(BLOCK);
             }
         }
         Ok(())

@@ -204,7 +204,7 @@ impl FlushLane {
     }
 }
 
-/// Cuts a plan down to what its job can sort in one pass over the log. Returns whether batches are left for another job.
+/// Cuts a plan down to what its job can sort in one pass over the log. Returns whether any batches are left over.
 fn fit_into_memory(context: &Context<'_>, plan: &mut TailPlan) -> bool {
     // On a nearly full disk, the job that borrows the reserve must empty its segment, or the space would not return.
     !context.conditions.is_scarce && plan.keep_oldest(context.shard.catalog().settings().memory.flush)

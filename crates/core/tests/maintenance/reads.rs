@@ -58,7 +58,10 @@ fn a_flush_reads_the_log_once_whichever_limit_it_exceeds() {
             host.pass(MINUTE);
             host.flush();
             let read = host.read(Flush);
-            assert!((host.produced_bytes..=host.log_bytes).contains(&read), "{read} with {key}={value}");
+            assert!(
+                (host.produced_bytes..=host.conditions.end.0).contains(&read),
+                "{read} with {key}={value}"
+            );
         }
     }
 }

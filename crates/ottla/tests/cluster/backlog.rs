@@ -97,9 +97,10 @@ async fn a_lookup_by_time_in_many_partitions_takes_one_download_per_run() {
 
 #[tokio::test]
 async fn a_lookup_by_time_downloads_large_batches_in_turns_if_the_cache_is_small() {
-    let cluster = Cluster::new(&[("ottla.tail.max.batches", "71"), (CACHE, "2000000")]);
+    let cluster = Cluster::new(&[("ottla.tail.max.batches", "287"), (CACHE, "2000000")]);
     let node = cluster.node().await;
-    write_run(&node, 12, &[300_000; 3]).await;
+    // The first job takes the oldest quarter. Its parts are too large to be downloaded whole, so a lookup has to guess.
+    write_run(&node, 12, &[300_000; 12]).await;
     let mut request = latest_offset();
     let by_time =
         |partition_index| ListOffsetsPartition { partition_index, timestamp: 1, ..Default::default() };

@@ -1,8 +1,8 @@
 //! Copies batches from the log and from data objects into runs.
 //!
 //! The log holds batches in the order of their arrival, and a run holds them by partition. A flush is planned so that
-//! all its batches from the log fit into memory, and reads them in one pass. Any larger job makes a pass for each buffer
-//! that it fills. Data objects are sorted already, so they are always read one buffer at a time.
+//! all its batches from the log fit into memory, and reads them in one pass. Any larger job makes a pass for each
+//! buffer that it fills. Data objects are sorted already, so they are always read one buffer at a time.
 
 use super::error::JobError;
 use super::job::{BatchToWrite, Job, OpenPart, Output};
