@@ -127,7 +127,7 @@ pub struct Undeleted {
 /// What is known about a store from the requests so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Properties {
-    /// The store's clock: the `Date` header of the last response, plus the time that has passed since.
+    /// The store's clock: the `Date` header of a recent response, plus the time that has passed since.
     pub date: Option<SystemTime>,
     /// A lifecycle rule will delete an object that was written or read.
     pub expires_objects: bool,
@@ -135,10 +135,26 @@ pub struct Properties {
     pub locks_objects: bool,
     /// Deleted objects remain as versions.
     pub keeps_versions: bool,
+    /// Objects are encrypted with SSE-KMS but without an S3 Bucket Key, so each read and write is a KMS request too.
+    pub lacks_bucket_key: bool,
     /// The bucket's region, if the store has reported it in an error response.
     pub region: Option<String>,
     /// The number of requests by the class in which S3 bills them: `put`, `get`, `list` and `delete`.
     pub requests: std::collections::BTreeMap<&'static str, u64>,
     /// The number of throttling responses (HTTP 429 or 503).
     pub throttled_requests: u64,
+    /// The bytes in the bodies of requests.
+    pub sent_bytes: u64,
+    /// The bytes in the bodies of responses, according to their `Content-Length`.
+    pub received_bytes: u64,
+}
+
+impl Properties {
+    /// A warning for each setting of the bucket that makes it cost more than it needs to.
+    pub fn cost_warnings(&self) -> impl Iterator<Item = &'static str> {
+        let versions = "the bucket has versioning enabled, so deleted objects continue to cost money";
+        let kms = "the bucket uses SSE-KMS without an S3 Bucket Key, so KMS bills every read and write too: \
+            enable the Bucket Key";
+        self.keeps_versions.then_some(versions).into_iter().chain(self.lacks_bucket_key.then_some(kms))
+    }
 }

@@ -1,10 +1,12 @@
 //! A bucket of S3, Google Cloud Storage or Azure Blob Storage, through the library object_store, whose own retries are
 //! off (C-05).
 
+mod admission;
 mod amazon;
 mod azure;
 mod checksums;
 mod credentials;
+mod dates;
 mod errors;
 mod executor;
 mod google;
@@ -17,6 +19,7 @@ mod upload;
 use crate::bucket::{Bucket, Creation, Object, Page, Properties, Undeleted, Upload};
 use crate::hedging::{Hedging, Request};
 use crate::service::Service;
+use admission::{Admission, Priority};
 use bytes::Bytes;
 use errors::ErrorText;
 use executor::{Executor, Store, with_timeout};
@@ -42,18 +45,18 @@ const MIN_COSTLY_HEDGE_DELAY: Duration = Duration::from_millis(500);
 /// Opens `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`, without sending a request.
 ///
 /// Credentials come from the `AWS_…`, `GOOGLE_…` or `AZURE_…` variables, or else from the identity of the machine.
-/// `endpoint` overrides the one that those variables name.
+/// `endpoint` overrides the one that those variables name. `max_connections` must be at least 4.
 ///
 /// # Errors
 /// An address or an environment variable is malformed, or threads cannot be spawned.
-pub fn open(url: &str, endpoint: Option<&str>) -> io::Result<Arc<dyn Bucket>> {
+pub fn open(url: &str, endpoint: Option<&str>, max_connections: usize) -> io::Result<Arc<dyn Bucket>> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     // The program may have chosen a provider already.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let network = Network(Arc::new(ReqwestConnector::default()));
     Ok(Arc::new(CloudBucket::new(
         url,
-        &Settings { endpoint, variables: settings::variables(), network, threads },
+        &Settings { endpoint, variables: settings::variables(), network, threads, max_connections },
     )?))
 }
 
@@ -76,7 +79,11 @@ impl CloudBucket {
             Service::Azure => azure::connect(bucket, settings)?,
         };
         let runtime = executor::start_runtime(settings.threads)?;
-        let executor = Executor { connection, handle: runtime.handle().clone() };
+        let executor = Executor {
+            connection,
+            admission: Admission::new(settings.max_connections),
+            handle: runtime.handle().clone(),
+        };
         Ok(CloudBucket {
             url: url.to_owned(),
             prefix,
@@ -101,8 +108,9 @@ impl Bucket for CloudBucket {
     fn create(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
         let path = self.path(key);
         let bytes = bytes.clone();
-        self.executor
-            .upload(bytes.len(), |store| async move { conflict_as_exists(create(store, path, bytes).await) })
+        self.executor.send(Priority::Urgent, bytes.len(), |store| async move {
+            conflict_as_exists(create(store, path, bytes).await)
+        })
     }
 
     fn create_hedged(&self, key: &str, bytes: &Bytes) -> io::Result<Creation> {
@@ -110,8 +118,10 @@ impl Bucket for CloudBucket {
         let bytes = bytes.clone();
         let is_small = bytes.len() as u64 <= SMALL_BODY_BYTES;
         let hedging = Arc::clone(if is_small { &self.small_writes } else { &self.large_writes });
-        self.executor.upload(bytes.len(), |store| async move {
-            conflict_as_exists(hedging.run(|| create(Arc::clone(&store), path.clone(), bytes.clone())).await)
+        let admission = self.executor.admission.clone();
+        self.executor.send(Priority::Urgent, bytes.len(), |store| async move {
+            let attempt = || create(Arc::clone(&store), path.clone(), bytes.clone());
+            conflict_as_exists(hedging.run(admission.hedged(Priority::Urgent, attempt)).await)
         })
     }
 
@@ -122,8 +132,12 @@ impl Bucket for CloudBucket {
     fn get(&self, key: &str, range: Option<Range<u64>>) -> io::Result<Option<Bytes>> {
         let path = self.path(key);
         let hedging = Arc::clone(&self.reads);
-        self.executor.run(|store| async move {
-            match hedging.run(|| begin_read(Arc::clone(&store), path.clone(), range.clone())).await? {
+        let admission = self.executor.admission.clone();
+        // A node that follows the log reads whole objects.
+        let priority = if range.is_some() { Priority::Bulk } else { Priority::Urgent };
+        self.executor.send(priority, 0, |store| async move {
+            let attempt = || begin_read(Arc::clone(&store), path.clone(), range.clone());
+            match hedging.run(admission.hedged(priority, attempt)).await? {
                 BegunRead::Finished(bytes) => Ok(bytes),
                 BegunRead::Large(found) => read_body(*found).await.map(Some),
             }
@@ -182,7 +196,10 @@ impl Bucket for CloudBucket {
                         Error::NotFound { path, .. } if !ErrorText::of(&error).lacks_bucket() => {
                             gone.insert(path.clone());
                         }
-                        _ => failure = failure.or(Some(error)),
+                        _ => match ErrorText::of(&error).missing_key() {
+                            Some(path) => _ = gone.insert(path.to_owned()),
+                            None => failure = failure.or(Some(error)),
+                        },
                     },
                 }
             }

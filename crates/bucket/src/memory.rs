@@ -1,5 +1,6 @@
 //! A bucket in memory with a virtual clock, for tests and simulation. Its faults follow from a seed: requests fail,
 //! responses are lost, writes arrive twice or after later requests, ranges are cut short, and listings are unsorted.
+//! On request, every listing begins with an empty page.
 
 use crate::bucket::{Bucket, Creation, Object, Page, Properties, Undeleted, Upload};
 use crate::client::Client;
@@ -50,6 +51,7 @@ struct Store {
     flaw: Option<Flaw>,
     /// The keys that cannot be deleted.
     held: Vec<String>,
+    sends_empty_pages: bool,
     date: Option<SystemTime>,
     now: Duration,
     requests: BTreeMap<&'static str, u64>,
@@ -79,6 +81,7 @@ impl MemoryBucket {
             faults_per_mille: 0,
             flaw: None,
             held: Vec::new(),
+            sends_empty_pages: false,
             date: None,
             now: Duration::ZERO,
             requests: BTreeMap::new(),
@@ -117,6 +120,11 @@ impl MemoryBucket {
     /// Refuses to delete these keys, as if they had a legal hold.
     pub fn set_held(&self, keys: Vec<String>) {
         self.store().held = keys;
+    }
+
+    /// Makes every listing begin with an empty page, as Azure's may.
+    pub fn send_empty_pages(&self) {
+        self.store().sends_empty_pages = true;
     }
 
     /// Sets the time in the store's responses. This time does not advance.
@@ -217,6 +225,9 @@ impl Bucket for MemoryBucket {
 
     fn list_page(&self, folder: &str, after: &str, token: Option<&str>) -> io::Result<Page> {
         self.request("list", folder, |store| {
+            if store.sends_empty_pages && token.is_none() {
+                return Page { objects: Vec::new(), next: Some(after.max(folder).to_owned()) };
+            }
             let start = Bound::Excluded(token.unwrap_or(after.max(folder)));
             let found = store.objects.range::<str, _>((start, Bound::Unbounded));
             let found = found.take_while(|(key, _)| key.starts_with(folder));

@@ -30,12 +30,14 @@ pub struct Probe {
     pub time_limit: Duration,
     /// Whether a store is refused that does not abort uploads. That costs money, but no data.
     pub requires_abort: bool,
+    /// Whether this machine's clock must agree with the store's.
+    pub checks_clock: bool,
 }
 
 /// A step of the probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeStep {
-    /// The first object, and the clock.
+    /// The first object.
     Create,
     /// Ranges, a missing key, and listings.
     Read,
@@ -73,8 +75,16 @@ pub struct ProbeReport {
 
 impl Probe {
     /// The probe at each start of a broker.
-    pub const SHORT: Probe =
-        Probe { rounds: 2, writers: 8, upload_bytes: 64, time_limit: Duration::MAX, requires_abort: false };
+    pub const SHORT: Probe = Probe {
+        rounds: 2,
+        writers: 8,
+        upload_bytes: 64,
+        time_limit: Duration::MAX,
+        requires_abort: false,
+        checks_clock: true,
+    };
+    /// The probe of a node that rejoins its cluster. Its clock has passed once, so the store's may be the wrong one.
+    pub const REPEATED: Probe = Probe { checks_clock: false, ..Probe::SHORT };
     /// The probe of `ottla bucket probe`. Its upload is as large as the smallest run that is uploaded in parts.
     pub const FULL: Probe = Probe {
         rounds: 20,
@@ -82,6 +92,7 @@ impl Probe {
         upload_bytes: 33 << 20,
         time_limit: Duration::from_secs(45),
         requires_abort: true,
+        checks_clock: true,
     };
 
     /// Writes and deletes objects below `probe/`. The writers use `client` and the `other_endpoints` in turn.
@@ -116,6 +127,10 @@ impl Probe {
             );
         }
         let races = result?;
+        if self.checks_clock {
+            // This comes last, when the responses have probably come through all of the store's gateways.
+            checks.clock()?;
+        }
         deleted.map_err(|error| ProbeError::of(error, "deleting objects", Right::Delete))?;
         Ok(ProbeReport { properties: client.bucket.properties(), races })
     }
@@ -257,5 +272,23 @@ mod tests {
             bucket.with_objects(|objects| Vec::from_iter(objects.keys().cloned())),
             ["log/1", &running]
         );
+    }
+
+    #[test]
+    fn an_undeletable_object_of_another_probe_does_not_fail_this_one() {
+        let bucket = MemoryBucket::new(1);
+        let key = "probe/1000000000-00000000000000ff/0".to_owned();
+        bucket.with_objects(|objects| objects.insert(key.clone(), Bytes::new()));
+        bucket.set_held(vec![key]);
+        Probe::SHORT.run(&bucket.client(), &[]).unwrap();
+        assert_eq!(bucket.with_objects(|objects| objects.len()), 1);
+    }
+
+    #[test]
+    fn c_21_the_clock_of_the_store_keeps_no_node_from_rejoining() {
+        let bucket = MemoryBucket::new(1);
+        bucket.set_flaw(Flaw::WrongClock);
+        assert!(Probe::SHORT.run(&bucket.client(), &[]).is_err());
+        assert!(Probe::REPEATED.run(&bucket.client(), &[]).is_ok());
     }
 }

@@ -1,6 +1,7 @@
 //! The folders below `probe/`, which hold the temporary objects of a probe or a measurement. The name of a folder has
 //! its time, so that the objects of a process that was killed can be deleted later.
 
+use crate::bucket::Undeleted;
 use crate::client::Client;
 use std::io;
 use std::time::{Duration, SystemTime};
@@ -20,9 +21,13 @@ pub(crate) fn delete(client: &Client, folder: &str, keys: &[String]) -> io::Resu
     client.retry_transient(|bucket| bucket.delete(keys))?;
     let listed = client.retry_transient(|bucket| bucket.list(ROOT, ""))?.into_iter().map(|object| object.key);
     let remaining: Vec<String> = listed.filter(|key| key.starts_with(folder) || is_abandoned(key)).collect();
-    remaining
-        .chunks(MAX_KEYS_PER_DELETE)
-        .try_for_each(|keys| client.retry_transient(|bucket| bucket.delete(keys)))
+    for keys in remaining.chunks(MAX_KEYS_PER_DELETE) {
+        // The store has shown that it deletes objects, so a hold on a leftover must not keep a node from starting.
+        if let Some(Undeleted { keys, error }) = client.delete_each(keys.to_vec()) {
+            tracing::warn!(%error, first = keys.first(), "some objects of a probe could not be deleted");
+        }
+    }
+    Ok(())
 }
 
 fn is_abandoned(key: &str) -> bool {

@@ -68,7 +68,11 @@ impl Service {
                 "access is denied: check AZURE_STORAGE_ACCOUNT_NAME, AZURE_STORAGE_ACCOUNT_KEY or the other \
                  credentials in use, and the role Storage Blob Data Contributor"
             }
-            (ErrorKind::InvalidInput | ErrorKind::Unsupported, Service::S3 | Service::S3Express) => {
+            (ErrorKind::Unsupported, Service::S3 | Service::S3Express) => {
+                "the store does not implement the request: it must support a PUT with If-None-Match. If it does, \
+                 set AWS_CHECKSUM_ALGORITHM to sha256 or none"
+            }
+            (ErrorKind::InvalidInput, Service::S3 | Service::S3Express) => {
                 "the store rejected the request: check the endpoint and AWS_REGION, or set \
                  AWS_CHECKSUM_ALGORITHM to sha256 or none"
             }

@@ -34,6 +34,8 @@ pub(crate) struct Environment {
     memory: MemoryMedium,
     /// With a WAL, the bucket client is reused, because it remembers which slots the WAL must contain.
     with_wal: std::sync::OnceLock<ottla_bucket::Client>,
+    /// Set once the bucket has passed the probe.
+    has_probed: std::sync::OnceLock<()>,
     pub(crate) skipped_time: SkippedTime,
     pub(crate) health: NodeHealth,
     pub(crate) witness: WitnessMemory,

@@ -201,7 +201,7 @@ impl History {
         expiry.or(freeing).or(self.has_remnants.then_some(HistoryTask::EraseRemnants))
     }
 
-    /// Call this when the deletion of a manifest is durable. Returns whether it had a checkpoint.
+    /// Call this when the deletion of a manifest or its snapshot is durable. Returns whether it had a checkpoint.
     pub(crate) fn remove(&mut self, position: u64) -> bool {
         let had_checkpoint = self.has_checkpoint(position);
         self.expired.remove(&position);

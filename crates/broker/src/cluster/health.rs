@@ -31,6 +31,8 @@ const GRACE: Duration = Duration::from_secs(4);
 const CONFIRMATION_TIME: Duration = Duration::from_secs(7);
 /// Nodes report every second, and a report is stale after this long.
 const REPORT_LIFETIME: Duration = Duration::from_secs(3);
+/// Two wall clocks agree if their readings differ by at most this much, which covers the age of a report.
+const SAME_TIME: Duration = Duration::from_secs(10);
 /// If a replica was last heard from this long before a fault began, that fault is not why it left.
 const SAME_CAUSE_WINDOW: Duration = Duration::from_secs(15);
 /// How much longer than others a node with a fault waits before it claims the log.
@@ -46,6 +48,8 @@ pub(super) struct Report {
     pub(super) epoch: u32,
     pub(super) lacks_bucket: bool,
     pub(super) has_wrong_clock: bool,
+    /// Its wall clock, in milliseconds since 1970. An older version sends none.
+    pub(super) wall_millis: Option<u64>,
     /// It leads, and cannot write the log.
     pub(super) is_stalled: bool,
     /// It sees the log grow, and cannot connect to the leader.
@@ -57,6 +61,8 @@ pub(super) struct Report {
 pub(super) enum Event {
     /// The latest comparison with the store's clock.
     Clock(Option<ClockSkew>),
+    /// A reading of this node's wall clock, in milliseconds since 1970.
+    WallClock(u64),
     /// With a WAL: a read of the bucket has begun, has succeeded, or has failed for this reason.
     ProbeBegun,
     ProbeEnded(Result<(), String>),
@@ -106,6 +112,7 @@ pub(super) struct Health {
     epoch: u32,
     has_wal: bool,
     wrong_clock: Option<ClockSkew>,
+    wall_millis: Option<u64>,
     /// Since when reads of the bucket have not succeeded, and the last error.
     bucket_silent_since: Option<Duration>,
     bucket_error: Option<String>,
@@ -149,6 +156,7 @@ impl Health {
             epoch,
             has_wal,
             wrong_clock: None,
+            wall_millis: None,
             bucket_silent_since: None,
             bucket_error: None,
             worse_off_since: None,
@@ -163,6 +171,7 @@ impl Health {
         let following = &mut self.following;
         match event {
             Event::Clock(skew) => self.wrong_clock = skew.filter(|skew| skew.is_excessive()),
+            Event::WallClock(millis) => self.wall_millis = Some(millis),
             Event::ProbeBegun => _ = self.bucket_silent_since.get_or_insert(now),
             Event::ProbeEnded(outcome) => {
                 self.bucket_silent_since.take_if(|_| outcome.is_ok());
@@ -226,6 +235,7 @@ impl Health {
             epoch: self.epoch,
             lacks_bucket: self.lacks_bucket(now),
             has_wrong_clock: self.wrong_clock.is_some(),
+            wall_millis: self.wall_millis,
             is_stalled: self.leading.stalled_since.is_some(),
             is_cut_off: self.following.is_cut_off,
         }
@@ -276,7 +286,7 @@ impl Health {
         if self.has_long_been_worse_off(now) {
             return self.bucket_fault(now);
         }
-        if self.peers(now).any(|peer| !peer.has_wrong_clock && !peer.lacks_bucket)
+        if self.peers(now).any(|peer| self.has_better_clock(peer) && !peer.lacks_bucket)
             && let Some(fault) = self.clock_fault()
         {
             return Some(fault);
@@ -284,6 +294,13 @@ impl Health {
         // With a WAL, a leader that can reach the bucket sees a successor's claim there, however long the WAL is down.
         let since = if self.has_wal { self.bucket_silent_since } else { stalled_since }?;
         self.has_lost_its_replicas(now, since).then(|| self.fault(now))?
+    }
+
+    /// Two nodes that show the same time may still judge it differently, because they have heard from different
+    /// gateways of the store, or at different moments. A handover would gain nothing then.
+    fn has_better_clock(&self, peer: &Report) -> bool {
+        let difference = self.wall_millis.zip(peer.wall_millis).map(|(own, other)| own.abs_diff(other));
+        !peer.has_wrong_clock && difference.is_none_or(|millis| Duration::from_millis(millis) > SAME_TIME)
     }
 
     /// Whether possibly healthy replicas went silent at about the time that a store did, which was at `since`.

@@ -137,6 +137,7 @@ impl Monitor {
 
     fn tick(&self) {
         self.observe(Event::Clock(self.noticeboard.clock_skew()));
+        self.observe(Event::WallClock(self.noticeboard.wall_millis()));
         self.observe(match self.host.replica() {
             Some(replica) => Event::Followed { epoch: replica.epoch(), position: replica.applied().0 },
             None => Event::Leadership {

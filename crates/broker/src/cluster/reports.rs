@@ -42,11 +42,22 @@ struct ReportMessage {
     is_stalled: bool,
     #[prost(bool, tag = "8")]
     is_cut_off: bool,
+    #[prost(uint64, optional, tag = "9")]
+    wall_millis: Option<u64>,
 }
 
 impl From<Report> for ReportMessage {
     fn from(report: Report) -> ReportMessage {
-        let Report { address, state, epoch, lacks_bucket, has_wrong_clock, is_stalled, is_cut_off } = report;
+        let Report {
+            address,
+            state,
+            epoch,
+            lacks_bucket,
+            has_wrong_clock,
+            wall_millis,
+            is_stalled,
+            is_cut_off,
+        } = report;
         let is_serving = state == NodeState::Serving;
         let is_leading = state == NodeState::Leading;
         ReportMessage {
@@ -56,6 +67,7 @@ impl From<Report> for ReportMessage {
             epoch,
             lacks_bucket,
             has_wrong_clock,
+            wall_millis,
             is_stalled,
             is_cut_off,
         }
@@ -69,9 +81,17 @@ impl From<ReportMessage> for Report {
             (false, true) => NodeState::Serving,
             (false, false) => NodeState::StandingBy,
         };
-        let ReportMessage { address, epoch, lacks_bucket, has_wrong_clock, is_stalled, is_cut_off, .. } =
-            message;
-        Report { address, state, epoch, lacks_bucket, has_wrong_clock, is_stalled, is_cut_off }
+        let ReportMessage {
+            address,
+            epoch,
+            lacks_bucket,
+            has_wrong_clock,
+            wall_millis,
+            is_stalled,
+            is_cut_off,
+            ..
+        } = message;
+        Report { address, state, epoch, lacks_bucket, has_wrong_clock, wall_millis, is_stalled, is_cut_off }
     }
 }
 

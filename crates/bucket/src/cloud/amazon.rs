@@ -1,6 +1,6 @@
 //! The client of S3, from the `AWS_…` variables, the endpoint, and what Ottla fixes.
 
-use super::credentials::{BackgroundRenewal, log_source, log_unused};
+use super::credentials::{BackgroundRenewal, log_expiration, log_source, log_unused};
 use super::errors::explain;
 use super::executor::Connection;
 use super::observer::Observer;
@@ -144,6 +144,10 @@ impl Source {
             Source::Instance => "the instance's role",
         };
         log_source(source);
+        if let Some(expiration) = variables.get("AWS_CREDENTIAL_EXPIRATION").filter(|_| self == Source::Keys)
+        {
+            log_expiration(expiration);
+        }
         for (variable, advice) in self.unused(variables) {
             log_unused(variable, source, advice);
         }

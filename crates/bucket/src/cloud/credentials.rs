@@ -30,6 +30,15 @@ pub(super) fn log_unused(variable: &str, source: &str, advice: &str) {
     tracing::warn!(target: LOG_TARGET, "{variable} has no effect, and the credentials come from {source}: {advice}");
 }
 
+pub(super) fn log_expiration(expiration: &str) {
+    tracing::warn!(
+        target: LOG_TARGET,
+        expiration,
+        "the credentials in the environment are temporary, and all writes will stop when they expire; \
+         give a long-running broker a role or permanent keys"
+    );
+}
+
 /// Answers with the last token, and renews it in a task of its own.
 pub(super) struct BackgroundRenewal<C> {
     source: Provider<C>,

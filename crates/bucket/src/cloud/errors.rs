@@ -49,6 +49,12 @@ impl ErrorText {
         matches!(self.code(), Some("NoSuchBucket" | "ContainerNotFound"))
     }
 
+    /// The key that a bulk delete reports as missing. Amazon calls such a key deleted, but not all stores do.
+    pub(super) fn missing_key(&self) -> Option<&str> {
+        let (key, _) = self.0.split_once("failed for key ")?.1.split_once(": ")?;
+        (self.code() == Some("NoSuchKey")).then_some(key)
+    }
+
     /// One line that may be logged.
     pub(super) fn cause(&self) -> String {
         let summary = self.summary();

@@ -1,5 +1,6 @@
 //! Runs requests on the bucket's own threads, so that any thread may wait for them, and limits their time.
 
+use super::admission::{Admission, Priority};
 use super::errors::explain;
 use super::observer::Observer;
 use object_store::list::PaginatedListStore;
@@ -41,6 +42,7 @@ pub(super) fn start_runtime(threads: usize) -> io::Result<Runtime> {
 #[derive(Clone)]
 pub(super) struct Executor {
     pub(super) connection: Connection,
+    pub(super) admission: Admission,
     pub(super) handle: Handle,
 }
 
@@ -49,13 +51,14 @@ impl Executor {
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
-        self.upload(0, request)
+        self.send(Priority::Urgent, 0, request)
     }
 
-    /// Runs a request that has a body. Computing a checksum never yields, so a large body gets a thread of its own:
+    /// Runs a request once it is admitted. Computing a checksum never yields, so a large body gets a thread of its own:
     /// otherwise a few uploads of runs would occupy all workers, and the writes of the log would wait.
-    pub(super) fn upload<T: Send + 'static, F>(
+    pub(super) fn send<T: Send + 'static, F>(
         &self,
+        priority: Priority,
         body_bytes: usize,
         request: impl FnOnce(Arc<dyn Store>) -> F,
     ) -> io::Result<T>
@@ -64,7 +67,11 @@ impl Executor {
     {
         let (sender, receiver) = mpsc::sync_channel(1);
         let request = request(Arc::clone(&self.connection.store));
-        let task = async move { drop(sender.send(request.await)) };
+        let entry = self.admission.clone().enter(priority);
+        let task = async move {
+            let _place = entry.await;
+            drop(sender.send(request.await));
+        };
         if body_bytes > LARGE_BODY_BYTES {
             self.handle.spawn_blocking(|| Handle::current().block_on(task));
         } else {

@@ -3,6 +3,7 @@
 //! condition on the completion of a multipart upload, and hedging of the request for a session.
 
 use super::checksums::{self, SharedKey};
+use super::dates::Dates;
 use super::settings::Network;
 use crate::bucket::Properties;
 use crate::clock::{Clock, SystemClock};
@@ -10,12 +11,14 @@ use crate::hedging::Hedging;
 use crate::service::Service;
 use futures_util::FutureExt;
 use object_store::ClientOptions;
-use object_store::client::{HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
 use ottla_sync::{Mutex, MutexGuard};
 use reqwest::StatusCode;
 use reqwest::header::{HeaderValue, IF_NONE_MATCH};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 const LOG_TARGET: &str = "ottla_bucket::s3::observer";
 const LOCK_HEADERS: [&str; 3] =
@@ -29,13 +32,21 @@ pub(super) struct Observer {
     pub(super) shared_key: Option<Arc<SharedKey>>,
     network: Network,
     properties: Arc<Mutex<Properties>>,
-    /// The last `Date` header, and the time of [`SystemClock`] at which it arrived.
-    date: Arc<Mutex<Option<(SystemTime, Duration)>>>,
+    dates: Arc<Mutex<Dates>>,
+    /// The store has reported a missing object with an error code.
+    names_missing_keys: Arc<AtomicBool>,
 }
 
 impl Observer {
     pub(super) fn new(service: Service, network: Network) -> Observer {
-        Observer { service, shared_key: None, network, properties: Arc::default(), date: Arc::default() }
+        Observer {
+            service,
+            shared_key: None,
+            network,
+            properties: Arc::default(),
+            dates: Arc::default(),
+            names_missing_keys: Arc::default(),
+        }
     }
 
     fn properties(&self) -> MutexGuard<'_, Properties> {
@@ -43,7 +54,7 @@ impl Observer {
     }
 
     pub(super) fn current_properties(&self) -> Properties {
-        let date = self.date.lock().map(|(date, arrival)| date + SystemClock.now().saturating_sub(arrival));
+        let date = self.dates.lock().current(SystemClock.now(), SystemClock.wall());
         Properties { date, ..self.properties().clone() }
     }
 
@@ -56,19 +67,26 @@ impl Observer {
             "POST" if has("delete") || has("comp=batch") => "delete",
             _ => "put",
         };
-        *self.properties().requests.entry(class).or_default() += 1;
+        let mut properties = self.properties();
+        *properties.requests.entry(class).or_default() += 1;
+        properties.sent_bytes += request.body().content_length() as u64;
     }
 
     fn inspect(&self, response: &HttpResponse) {
         let header =
             |name| response.headers().get(name)?.to_str().ok().filter(|value| !["", "null"].contains(value));
         if let Some(date) = header("date").and_then(|date| httpdate::parse_http_date(date).ok()) {
-            *self.date.lock() = Some((date, SystemClock.now()));
+            self.dates.lock().add(date, SystemClock.now(), SystemClock.wall());
         }
         let mut properties = self.properties();
         let is_throttled =
             matches!(response.status(), StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE);
         properties.throttled_requests += u64::from(is_throttled);
+        properties.received_bytes +=
+            header("content-length").and_then(|length| length.parse().ok()).unwrap_or(0);
+        properties.lacks_bucket_key |= header("x-amz-server-side-encryption")
+            .is_some_and(|kind| kind.starts_with("aws:kms"))
+            && header("x-amz-server-side-encryption-bucket-key-enabled") != Some("true");
         properties.locks_objects |= LOCK_HEADERS.into_iter().any(|name| header(name).is_some());
         properties.keeps_versions |= VERSION_HEADERS.into_iter().any(|name| header(name).is_some());
         if let Some(region) = header("x-amz-bucket-region").filter(|_| !response.status().is_success()) {
@@ -106,7 +124,28 @@ struct ObservedClient {
 impl ObservedClient {
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         self.observer.count(&request);
-        self.client.execute(request).await.inspect(|response| self.observer.inspect(response))
+        let response = self.client.execute(request).await?;
+        self.observer.inspect(&response);
+        if response.status() == StatusCode::NOT_FOUND {
+            self.check_not_found(response).await
+        } else {
+            Ok(response)
+        }
+    }
+
+    /// Some proxies answer 404 while they have no backend. Once the store is known to send an error code with its own
+    /// 404, one without a code counts as an outage, because it says nothing about the object.
+    async fn check_not_found(&self, response: HttpResponse) -> Result<HttpResponse, HttpError> {
+        let (head, body) = response.into_parts();
+        let body = body.bytes().await?;
+        let text = String::from_utf8_lossy(&body);
+        if text.contains("<Code>NoSuchKey<") || text.contains("<Code>BlobNotFound<") {
+            self.observer.names_missing_keys.store(true, Relaxed);
+        } else if !text.contains("<Code>") && self.observer.names_missing_keys.load(Relaxed) {
+            let why = "a 404 response has no error code, so it probably comes from a proxy that cannot reach the store";
+            return Err(HttpError::new(HttpErrorKind::Unknown, std::io::Error::other(why)));
+        }
+        Ok(HttpResponse::from_parts(head, body.into()))
     }
 
     /// `object_store` renews the session every four minutes as part of a request, and all other requests wait for it,

@@ -55,6 +55,7 @@ pub(super) struct Settings<'a> {
     pub(super) variables: Variables,
     pub(super) network: Network,
     pub(super) threads: usize,
+    pub(super) max_connections: usize,
 }
 
 impl Settings<'_> {

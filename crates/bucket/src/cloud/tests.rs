@@ -1,6 +1,8 @@
 //! The requests to each store, and the meaning of its responses. A script takes the place of the network, so no test
 //! opens a socket. e2e/bucket runs the binary against servers.
 
+mod responses;
+
 use super::*;
 use crate::{Client, Clock, Probe, SystemClock};
 use object_store::ClientOptions;
@@ -47,7 +49,13 @@ impl Script {
 
     pub(super) fn settings<'a>(&self, endpoint: Option<&'a str>, variables: &[(&str, &str)]) -> Settings<'a> {
         let variables = variables.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        Settings { endpoint, variables, network: Network(Arc::new(self.clone())), threads: 2 }
+        Settings {
+            endpoint,
+            variables,
+            network: Network(Arc::new(self.clone())),
+            threads: 2,
+            max_connections: 16,
+        }
     }
 
     fn open(&self, url: &str) -> CloudBucket {
@@ -250,6 +258,7 @@ fn a_refusal_is_not_repeated_and_has_the_advice_of_its_store() {
         (S3, vec![error(400, "ExpiredToken")], "AWS_ACCESS_KEY_ID"),
         (S3, vec![with(response(301, ""), "x-amz-bucket-region", "eu-west-1")], "AWS_REGION=eu-west-1"),
         (S3, vec![ok(), error(403, "AccessDenied")], "grant s3:ListBucket"),
+        (S3, vec![error(501, "NotImplemented")], "If-None-Match"),
         (EXPRESS, vec![error(403, "AccessDenied")], "s3express:CreateSession"),
         (GOOGLE, vec![error(401, "AuthenticationRequired")], "GOOGLE_APPLICATION_CREDENTIALS"),
         (GOOGLE, vec![response(400, "invalid uploadType")], "XML API"),
@@ -440,7 +449,7 @@ fn large_uploads_that_keep_their_threads_busy_do_not_delay_a_slot() {
                 released.recv_timeout(DEADLINE).unwrap();
                 Ok(())
             };
-            scope.spawn(move || bucket.executor.upload(8 << 20, |_| checksum).unwrap());
+            scope.spawn(move || bucket.executor.send(Priority::Bulk, 8 << 20, |_| checksum).unwrap());
             begun.recv_timeout(DEADLINE).unwrap();
             releases.push(release);
         }

@@ -1,6 +1,7 @@
 //! Multipart uploads. On Azure the parts are blocks: no request begins or aborts an upload, and the store discards
 //! uncommitted blocks after a week.
 
+use super::admission::Priority;
 use super::errors::ErrorText;
 use super::executor::{Executor, with_timeout};
 use crate::bucket::Upload;
@@ -42,7 +43,7 @@ impl Upload for CloudUpload {
     fn put_part(&self, number: usize, bytes: &Bytes) -> io::Result<()> {
         let (path, id) = self.target.clone();
         let bytes = bytes.clone();
-        let part = self.executor.upload(bytes.len(), |store| async move {
+        let part = self.executor.send(Priority::Bulk, bytes.len(), |store| async move {
             with_timeout(bytes.len() as u64, store.put_part(&path, &id, number, bytes.into())).await
         })?;
         self.parts.lock().insert(number, part);

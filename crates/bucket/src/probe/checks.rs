@@ -3,7 +3,6 @@
 use super::error::ProbeError;
 use crate::bucket::{Bucket, Creation, Upload};
 use crate::client::Client;
-use crate::clock::ClockSkew;
 use crate::scratch;
 use crate::service::Right;
 use bytes::Bytes;
@@ -47,8 +46,10 @@ impl<'a> Checks<'a> {
         let created = self.client.retry_transient(|bucket| bucket.create(&key, &body));
         self.has_written = created.is_ok();
         let properties = self.client.bucket.properties();
-        // A wrong clock also makes signatures invalid.
-        check_clock(self.client.clock_skew())?;
+        if created.is_err() {
+            // A wrong clock also makes signatures invalid.
+            self.clock()?;
+        }
         match (created, properties.region) {
             (Err(error), Some(region)) if error.kind() == ErrorKind::InvalidInput => {
                 Err(ProbeError::Setting(format!(
@@ -157,6 +158,13 @@ impl<'a> Checks<'a> {
         Ok(())
     }
 
+    pub(super) fn clock(&self) -> Result<(), ProbeError> {
+        match self.client.clock_skew().filter(|skew| skew.is_excessive()) {
+            Some(skew) => Err(ProbeError::Setting(format!("{skew}: synchronize the clocks"))),
+            None => Ok(()),
+        }
+    }
+
     /// Rejects a bucket whose lifecycle rules delete objects, or whose object lock retains them (C-36).
     pub(super) fn settings(&self) -> Result<(), ProbeError> {
         let properties = self.client.bucket.properties();
@@ -190,11 +198,4 @@ fn get(client: &Client, key: &str, range: Option<Range<u64>>) -> Result<Option<B
 
 fn require(holds: bool, violation: &str) -> Result<(), ProbeError> {
     if holds { Ok(()) } else { Err(ProbeError::Guarantee(violation.to_owned())) }
-}
-
-fn check_clock(skew: Option<ClockSkew>) -> Result<(), ProbeError> {
-    match skew.filter(|skew| skew.is_excessive()) {
-        Some(skew) => Err(ProbeError::Setting(format!("{skew}: synchronize the clocks"))),
-        None => Ok(()),
-    }
 }

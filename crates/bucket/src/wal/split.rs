@@ -79,7 +79,11 @@ impl Bucket for SplitBucket {
 
     fn properties(&self) -> Properties {
         let mut properties = self.bucket.properties();
-        for (class, count) in self.wal.properties().requests {
+        let wal = self.wal.properties();
+        properties.throttled_requests += wal.throttled_requests;
+        properties.sent_bytes += wal.sent_bytes;
+        properties.received_bytes += wal.received_bytes;
+        for (class, count) in wal.requests {
             *properties.requests.entry(class).or_default() += count;
         }
         properties

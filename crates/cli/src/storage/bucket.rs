@@ -44,7 +44,10 @@ enum Action {
 }
 
 pub(crate) fn client(url: &str, endpoint: Option<&str>) -> Result<Client, Failure> {
-    ottla_bucket::open(url, endpoint).map(Client::new).map_err(|error| Failure::usage(error.to_string()))
+    let max_requests = ottla_core::config::Settings::default().max_bucket_requests();
+    ottla_bucket::open(url, endpoint, max_requests)
+        .map(Client::new)
+        .map_err(|error| Failure::usage(error.to_string()))
 }
 
 /// Probes the store, and measures it if `measures` is set.
@@ -112,8 +115,13 @@ impl Bucket {
         let versioning = properties.keeps_versions;
         if output.is_json() {
             let speed = speed.map(|speed| json!({ "put_seconds": speed.put.as_secs_f64(), "bytes_per_second": speed.bytes_per_second }));
-            let document =
-                json!({ "bucket": bucket, "versioning": versioning, "races": races, "speed": speed });
+            let document = json!({
+                "bucket": bucket,
+                "versioning": versioning,
+                "races": races,
+                "speed": speed,
+                "warnings": Vec::from_iter(properties.cost_warnings()),
+            });
             return Ok(out.json(&document)?);
         }
         let Probe { rounds, writers, time_limit, .. } = Probe::FULL;
@@ -123,9 +131,7 @@ impl Bucket {
                 "the store is slow: only {races} of {rounds} races started within {time_limit:?}"
             ))?;
         }
-        if versioning {
-            out.line("the bucket has versioning enabled, so deleted objects continue to cost money")?;
-        }
+        properties.cost_warnings().try_for_each(|warning| out.line(warning))?;
         if let Some(Speed { put, bytes_per_second }) = speed {
             out.line(format!(
                 "median PUT of 1 KiB: {put:.1?}; 8 concurrent PUTs of 4 MiB: {:.0} MB/s",

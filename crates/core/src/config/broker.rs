@@ -287,6 +287,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "the size of the shared cache for older records that are prefetched for consumers; 0 disables it",
     ),
     fixed(
+        "ottla.bucket.requests.max",
+        Kind::Int(16, 65_536),
+        "240",
+        "the maximum number of concurrent requests to a bucket, and therefore of connections; a quarter is reserved \
+         for the log",
+    ),
+    fixed(
         "ottla.clamp.replication.factor",
         Kind::Boolean,
         "true",
@@ -490,6 +497,13 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "the number of time windows, including the current one, used to measure bytes and request time for quotas",
     ),
     fixed("quota.window.size.seconds", POSITIVE, "1", "the length of each quota window, in seconds"),
+    fixed(
+        "replica.selector.class",
+        Kind::Text,
+        "",
+        "org.apache.kafka.common.replica.LeaderSelector stops a node from sending consumers to their own zone; any \
+         other value behaves like RackAwareReplicaSelector",
+    ),
     fixed(
         "socket.listen.backlog.size",
         POSITIVE,

@@ -146,6 +146,17 @@ impl Settings {
         self.given("broker.rack").map(str::trim).filter(|rack| !rack.is_empty())
     }
 
+    /// Whether `replica.selector.class` lets this node send consumers to another one.
+    pub fn redirects_consumers(&self) -> bool {
+        self.given("replica.selector.class").map(str::trim)
+            != Some("org.apache.kafka.common.replica.LeaderSelector")
+    }
+
+    /// `ottla.bucket.requests.max`.
+    pub fn max_bucket_requests(&self) -> usize {
+        self.count("ottla.bucket.requests.max")
+    }
+
     /// All explicitly configured values, by key.
     pub fn all_given(&self) -> &BTreeMap<String, String> {
         &self.given

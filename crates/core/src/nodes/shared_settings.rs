@@ -15,7 +15,7 @@ const DIGEST_PREFIX: &str = "hmac:";
 
 /// Kafka's keys are shared unless they have one of these prefixes, which describe the machine, its capacity or its
 /// certificate. This list must stay stable, because a node is rejected if the values it computes differ from the log's.
-const LOCAL_PREFIXES: [&str; 19] = [
+const LOCAL_PREFIXES: [&str; 20] = [
     "advertised.listeners",
     "broker.",
     "cluster.id",
@@ -30,6 +30,7 @@ const LOCAL_PREFIXES: [&str; 19] = [
     "num.io.threads",
     "num.network.threads",
     "queued.max.",
+    "replica.selector.class",
     "socket.listen.",
     "ssl.key.",
     "ssl.keystore.",

@@ -138,7 +138,7 @@ fn reload(config: &Config, environment: &Environment) -> Result<NodeHost, StartE
         match start_host(config, environment) {
             Err(error @ StartError::Bucket { .. }) => {
                 tracing::warn!(target: LOG_TARGET, %error, "cannot rejoin the cluster; retrying");
-                // Clock skew also fails the probe, so keep reporting the clock as the fault rather than the bucket.
+                // The store refuses requests if the clock is far off, so keep reporting the clock as the fault.
                 let kind = environment
                     .health
                     .fault()

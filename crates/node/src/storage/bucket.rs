@@ -11,6 +11,14 @@ use std::time::Duration;
 
 const LOG_TARGET: &str = "ottla::storage::bucket";
 
+/// How a bucket is opened.
+#[derive(Clone, Copy)]
+struct Access {
+    /// None for a caller that must not write.
+    probe: Option<Probe>,
+    max_requests: usize,
+}
+
 /// The caller sets the nonce.
 pub(super) fn connect(
     url: &str,
@@ -20,8 +28,13 @@ pub(super) fn connect(
 ) -> Result<BucketOptions, StartError> {
     let client = match environment.with_wal.get() {
         Some(client) => client.clone(),
-        None => client_with_wal(url, config)?,
+        None => {
+            let is_rejoining = config.is_cluster() && environment.has_probed.get().is_some();
+            let probe = Some(if is_rejoining { Probe::REPEATED } else { Probe::SHORT });
+            client_with_wal(url, config, Access { probe, max_requests: settings.max_bucket_requests() })?
+        }
     };
+    environment.has_probed.get_or_init(|| ());
     if client.bucket.has_wal() {
         environment.with_wal.get_or_init(|| client.clone());
     }
@@ -39,11 +52,11 @@ pub(super) fn connect(
     })
 }
 
-fn client_with_wal(url: &str, config: &Config) -> Result<Client, StartError> {
+fn client_with_wal(url: &str, config: &Config, access: Access) -> Result<Client, StartError> {
     let endpoint = config.bucket_endpoint.as_deref();
     let wal_endpoint = config.wal_endpoint.as_deref().or(endpoint);
-    let wal = config.wal.as_ref().map(|url| connect_wal(url, wal_endpoint, true)).transpose()?;
-    let bucket = probed_client("--bucket", url, endpoint, true)?;
+    let wal = config.wal.as_ref().map(|url| open_wal(url, wal_endpoint, access)).transpose()?;
+    let bucket = probed_client("--bucket", url, endpoint, access)?;
     let access = WalAccess::Write { new_id: u64::from_le_bytes(random()?) };
     attach_wal(&bucket, wal.as_deref(), access).map_err(|error| match error {
         OpenError::Bucket(error) => StartError::Bucket { url: url.to_owned(), source: error.into() },
@@ -60,8 +73,13 @@ pub fn connect_wal(
     endpoint: Option<&str>,
     may_write: bool,
 ) -> Result<Box<dyn WalStore>, StartError> {
+    let max_requests = Settings::default().max_bucket_requests();
+    open_wal(url, endpoint, Access { probe: may_write.then_some(Probe::SHORT), max_requests })
+}
+
+fn open_wal(url: &str, endpoint: Option<&str>, access: Access) -> Result<Box<dyn WalStore>, StartError> {
     match WalKind::of(url).map_err(|why| BadConfig::new("--wal", why))? {
-        WalKind::Bucket => Ok(Box::new(BucketWal(probed_client("--wal", url, endpoint, may_write)?.bucket))),
+        WalKind::Bucket => Ok(Box::new(BucketWal(probed_client("--wal", url, endpoint, access)?.bucket))),
         WalKind::Postgres => Ok(postgres(url).map_err(|error| BadConfig::new("--wal", error.to_string()))?),
     }
 }
@@ -80,28 +98,26 @@ fn probed_client(
     flag: &str,
     url: &str,
     endpoint: Option<&str>,
-    may_write: bool,
+    access: Access,
 ) -> Result<Client, StartError> {
-    let client = client(url, endpoint).map_err(|error| BadConfig::new(flag, error.to_string()))?;
-    let probe = || {
-        Probe::SHORT.run(&client, &[]).map_err(|source| StartError::Bucket { url: url.to_owned(), source })
-    };
-    if may_write && probe()?.keeps_versions {
-        tracing::warn!(
-            target: LOG_TARGET,
-            url,
-            "the bucket has versioning enabled, so you continue to pay for deleted objects"
-        );
+    let client = client(url, endpoint, access.max_requests)
+        .map_err(|error| BadConfig::new(flag, error.to_string()))?;
+    if let Some(probe) = access.probe {
+        let properties =
+            probe.run(&client, &[]).map_err(|source| StartError::Bucket { url: url.to_owned(), source })?;
+        for warning in properties.cost_warnings() {
+            tracing::warn!(target: LOG_TARGET, url, "{warning}");
+        }
     }
     Ok(client)
 }
 
 #[cfg(feature = "s3")]
-fn client(url: &str, endpoint: Option<&str>) -> io::Result<Client> {
-    Ok(Client::new(ottla_bucket::open(url, endpoint)?))
+fn client(url: &str, endpoint: Option<&str>, max_requests: usize) -> io::Result<Client> {
+    Ok(Client::new(ottla_bucket::open(url, endpoint, max_requests)?))
 }
 
 #[cfg(not(feature = "s3"))]
-fn client(_url: &str, _endpoint: Option<&str>) -> io::Result<Client> {
+fn client(_url: &str, _endpoint: Option<&str>, _max_requests: usize) -> io::Result<Client> {
     Err(io::Error::other("it requires the cargo feature `s3`"))
 }

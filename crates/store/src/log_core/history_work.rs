@@ -53,7 +53,7 @@ impl LogCore {
         let Some(task) = self.history.lock().next_task() else { return Ok(false) };
         let Some(_permit) = self.store.permit_freeing() else { return Ok(false) };
         match task {
-            HistoryTask::Expire(position) => self.delete_checkpoint(position)?,
+            HistoryTask::Expire(position) => return self.delete_checkpoint(position),
             HistoryTask::Free(unit) => {
                 self.free(&match unit {
                     StorageUnit::Segment(number) => FreeTarget::Segment(number),
@@ -72,7 +72,8 @@ impl LogCore {
         Ok(true)
     }
 
-    fn delete_checkpoint(&self, position: u64) -> Result<(), LogFailure> {
+    /// Returns false if the bucket keeps the checkpoint. Its objects are then counted as undeleted, and tried again.
+    fn delete_checkpoint(&self, position: u64) -> Result<bool, LogFailure> {
         let explain = |file: String, outcome: std::io::Result<()>| match outcome {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 Err(LogFailure { file, doing: "removing", error: error.to_string() })
@@ -80,7 +81,17 @@ impl LogCore {
             _ => Ok(()),
         };
         // No crash may leave a manifest that promises freed storage.
-        explain(manifest_name(position), self.blobs.delete_durably(&manifest_name(position)))?;
+        let delete_durably = |name: String| explain(name.clone(), self.blobs.delete_durably(&name));
+        if let Err(failure) = delete_durably(manifest_name(position)) {
+            if !self.blobs.is_remote() {
+                return Err(failure);
+            }
+            // A manifest promises nothing without its snapshot, so a hold on it need not stop the expiry.
+            let is_needed_for_replay = self.lock().snapshots.contains(&position);
+            if is_needed_for_replay || delete_durably(snapshot_name(position)).is_err() {
+                return Ok(false);
+            }
+        }
         let state = self.lock();
         let is_unused = self.history.lock().remove(position)
             && !state.snapshots.contains(&position)
@@ -90,6 +101,6 @@ impl LogCore {
         if is_unused {
             explain(snapshot_name(position), self.blobs.delete(&snapshot_name(position)))?;
         }
-        Ok(())
+        Ok(true)
     }
 }

@@ -44,6 +44,12 @@ impl LogReader {
         self.core.remote.iter().flat_map(|remote| remote.epoch().client.bucket.properties().requests)
     }
 
+    /// The bytes that were `sent` to the bucket and `received` from it; none without a bucket.
+    pub fn bucket_bytes(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let properties = self.core.remote.iter().map(|remote| remote.epoch().client.bucket.properties());
+        properties.flat_map(|counted| [("sent", counted.sent_bytes), ("received", counted.received_bytes)])
+    }
+
     /// The requests that the bucket has throttled; none without a bucket.
     pub fn throttled_requests(&self) -> Option<u64> {
         Some(self.core.remote.as_ref()?.epoch().client.bucket.properties().throttled_requests)

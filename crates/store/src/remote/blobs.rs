@@ -152,9 +152,10 @@ impl BlobStore for BucketBlobs {
 
     fn delete_durably(&self, name: &str) -> io::Result<()> {
         let object = self.objects.lock().get(name).cloned();
-        let keys = [object.ok_or_else(|| not_found(name))?.key];
-        // Wrap the error, because `NotFound` must only ever mean that the blob is missing.
-        self.epoch()?.client.retry(|bucket| bucket.delete(&keys)).map_err(io::Error::other)?;
+        let key = object.ok_or_else(|| not_found(name))?.key;
+        if !self.epoch()?.deletions.delete_now(key) {
+            return Err(io::Error::other("the bucket has not deleted the object"));
+        }
         self.objects.lock().remove(name);
         Ok(())
     }

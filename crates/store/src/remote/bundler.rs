@@ -218,7 +218,7 @@ impl Bundler {
     /// Fails if a later epoch has claimed the bucket, from this WAL or from a copy of it.
     pub(crate) fn check_claim(&self) -> Result<(), WriteError> {
         let number = self.checks.fetch_add(1, SeqCst) + 1;
-        if is_last_claim(&self.epoch.client, self.epoch.first.claim)? {
+        if is_last_claim(&self.epoch.client, self.epoch.first.claim, &self.epoch.deletions)? {
             self.confirmed_check.fetch_max(number, SeqCst);
             return Ok(());
         }

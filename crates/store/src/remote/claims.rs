@@ -1,6 +1,7 @@
 //! Claims: with a WAL, each leader also names its epoch in the bucket. A copy of the WAL has the same id and accepts
 //! the same seals, so only the bucket can decide which of two histories continues (C-45).
 
+use super::deletions::Deletions;
 use crate::error::OpenError;
 use bytes::Bytes;
 use ottla_bucket::Client;
@@ -67,14 +68,17 @@ pub(crate) fn claim_bucket(client: &Client, log_id: u64, own: Seal) -> Result<()
     Ok(())
 }
 
-/// Whether no later epoch has claimed the bucket. If so, the claims of other epochs are deleted.
-pub(super) fn is_last_claim(client: &Client, own: Claim) -> io::Result<bool> {
+/// Whether no later epoch has claimed the bucket. If so, the claims of other epochs are deleted, but one that
+/// remains does no harm.
+pub(super) fn is_last_claim(client: &Client, own: Claim, deletions: &Deletions) -> io::Result<bool> {
     let mut others = list_claims(client)?;
     others.retain(|claim| claim.next_slot().claim != own);
     if others.iter().any(|claim| claim.next_slot().claim.epoch > own.epoch) {
         return Ok(false);
     }
-    delete_claims(client, &others)?;
+    for claim in others {
+        deletions.delete_now(claim.claim_key());
+    }
     Ok(true)
 }
 

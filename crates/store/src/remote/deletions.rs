@@ -69,7 +69,23 @@ impl Deletions {
         } else {
             queues.scheduled.drain(..keys.len());
         }
-        let Some(Undeleted { keys, error }) = undeleted else { return };
+        if let Some(undeleted) = undeleted {
+            self.set_aside(&mut queues, undeleted);
+        }
+    }
+
+    /// Deletes an object without the delay, and returns whether it is gone. If it remains, it is set aside like any
+    /// other, and later calls leave it to the retries.
+    pub(crate) fn delete_now(&self, key: String) -> bool {
+        if self.queues.lock().failed.contains(&key) {
+            return false;
+        }
+        let Some(undeleted) = self.client.delete_each(vec![key]) else { return true };
+        self.set_aside(&mut self.queues.lock(), undeleted);
+        false
+    }
+
+    fn set_aside(&self, queues: &mut Queues, Undeleted { keys, error }: Undeleted) {
         tracing::warn!(
             %error,
             objects = keys.len(),

@@ -33,7 +33,7 @@ impl NoticeId {
     }
 }
 
-/// One node's access to the notices. All methods except [`Noticeboard::clock_skew`] send a request and block.
+/// One node's access to the notices. The methods that can fail send requests and block.
 #[derive(Clone, Debug)]
 pub struct Noticeboard {
     client: Client,
@@ -54,6 +54,15 @@ impl Noticeboard {
         self.client.clock_skew()
     }
 
+    /// This machine's wall clock, in milliseconds since 1970.
+    pub fn wall_millis(&self) -> u64 {
+        self.client
+            .clock
+            .wall()
+            .duration_since(std::time::UNIX_EPOCH)
+            .map_or(0, |span| span.as_millis() as u64)
+    }
+
     /// Reads a byte of the bucket.
     pub fn probe(&self) -> io::Result<()> {
         let size = self.client.bucket.size(IDENTITY)?;
@@ -72,7 +81,7 @@ impl Noticeboard {
 
     /// The notices, oldest first.
     pub fn list(&self) -> io::Result<Vec<NoticeId>> {
-        let objects = self.client.bucket.list_page(FOLDER, "", None)?.objects;
+        let objects = self.client.bucket.list(FOLDER, "")?;
         let mut ids = Vec::from_iter(objects.iter().filter_map(|object| NoticeId::parse_key(&object.key)));
         ids.sort_unstable();
         ids.truncate(MAX_NOTICES);

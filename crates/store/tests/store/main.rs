@@ -8,6 +8,7 @@ mod crash;
 mod damage;
 mod faults;
 mod log;
+mod odd_stores;
 mod run_faults;
 mod runs;
 mod takeover;

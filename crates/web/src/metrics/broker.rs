@@ -199,6 +199,9 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     tail(app.broker.metrics(), encoder)?;
     let requests = reader.bucket_requests().map(|(class, count)| (vec![("class", class.into())], count));
     encoder.counters("ottla_bucket_requests", "Requests to the bucket, by pricing class", requests)?;
+    let bytes =
+        reader.bucket_bytes().map(|(direction, bytes)| (vec![("direction", direction.into())], bytes));
+    encoder.counters("ottla_bucket_bytes", "Bytes sent to the bucket and received from it", bytes)?;
     encoder.counters(
         "ottla_bucket_throttled_requests",
         "Bucket requests that returned status 429 or 503",

@@ -78,7 +78,8 @@ pub struct Response {
     /// The HTTP status.
     pub status: u16,
     headers: String,
-    body: Bytes,
+    /// The whole body.
+    pub body: Bytes,
 }
 
 impl Response {

@@ -228,3 +228,15 @@ fn c_48_a_node_that_has_yielded_for_a_cut_claims_late_until_it_reaches_a_leader(
         assert_eq!(node.verdict().handicap, Duration::ZERO);
     }
 }
+
+#[test]
+fn c_48_a_leader_keeps_its_role_if_its_replicas_show_the_same_time() {
+    for (replica_millis, yields) in [(998_000, false), (400_000, true)] {
+        let report = Report { wall_millis: Some(replica_millis), ..healthy(NodeState::Serving) };
+        let events =
+            [lease(true, 1), Event::WallClock(1_000_000), Event::Clock(WRONG), Event::Reported(report)];
+        let mut leader = Node::leader(false);
+        assert_eq!(leader.live(60, &events).is_some(), yields);
+        assert_eq!(leader.fault(), Some(FaultKind::Clock));
+    }
+}
