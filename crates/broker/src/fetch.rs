@@ -2,4 +2,6 @@
 
 pub(crate) mod fetch_session;
 pub(crate) mod reading;
+pub(crate) mod redirects;
 pub(crate) mod share_session;
+pub(crate) mod turns;

@@ -2,7 +2,7 @@
 //! of the core, and the host that runs the core. It must not know how state is decided (core), how bytes are kept
 //! (store, layout) or how messages are encoded (wire).
 //!
-//! ARCHITECTURE.md lists the modules in their order.
+//! ARCHITECTURE.md explains how the modules fit together.
 #![forbid(unsafe_code)]
 
 mod api;

@@ -7,7 +7,9 @@ mod workarounds;
 pub(crate) use workarounds::Workaround;
 
 use crate::fetch::reading::SharedBacklog;
+use crate::fetch::redirects::Redirects;
 use crate::fetch::share_session::ShareConnection;
+use crate::fetch::turns::Turn;
 use crate::host::UnprovenDuplicates;
 use crate::limits::FrameBounds;
 use crate::net::ResponseBudget;
@@ -65,8 +67,8 @@ pub(crate) struct Session {
     /// The client knows about all takeovers up to this time, which is when it connected or the time of the last
     /// takeover that a Fetch reported.
     informed_at: Arc<Mutex<Instant>>,
-    /// When a Fetch from another zone last found no closer replica.
-    pub(crate) no_closer_replica_at: Arc<Mutex<Option<Instant>>>,
+    pub(crate) redirects: Arc<Mutex<Redirects>>,
+    pub(crate) fetch_turn: Arc<Mutex<Turn>>,
 }
 
 /// What the Produce requests of one connection share. They overlap, and outlive the connection.
@@ -106,7 +108,8 @@ impl Session {
             origin: None,
             produces: Arc::default(),
             last_commit: Arc::default(),
-            no_closer_replica_at: Arc::default(),
+            redirects: Arc::new(Mutex::new(Redirects::new(Instant::now()))),
+            fetch_turn: Arc::default(),
             informed_at: Arc::new(Mutex::new(Instant::now())),
         }
     }
@@ -129,6 +132,7 @@ impl Session {
             client_id: self.client_id.clone(),
             login: self.login.clone(),
             library: Arc::clone(&self.library),
+            redirects: Arc::clone(&self.redirects),
             informed_at: Arc::clone(&self.informed_at),
             ..Session::new(Arc::clone(&self.listener), self.peer)
         }

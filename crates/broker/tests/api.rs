@@ -5,6 +5,7 @@ mod cluster;
 mod configs;
 mod connect;
 mod data;
+mod fairness;
 mod groups;
 mod list_offsets;
 mod log;

@@ -14,6 +14,8 @@ use crate::fetch::fetch_session::{FetchTargets, SessionError};
 use crate::fetch::reading::{
     PartitionRead, PartitionRecords, ReadBounds, ReadError, ReadResult, RecordReader, TopicKey,
 };
+use crate::fetch::redirects::Routing;
+use crate::fetch::turns::Turn;
 use crate::net::ResponseCharge;
 use crate::observe::reached_limits::Limit;
 use crate::quota::{self, QuotaKind};
@@ -66,7 +68,9 @@ async fn respond(
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let other_zone =
         (!is_follower && zones::is_elsewhere(ctx, &request.rack_id)).then(|| request.rack_id.clone());
-    let FetchTargets { reads, session, is_refused } = match ctx.fetch_sessions.begin(request, version) {
+    let cap_bytes = bounds.max_bytes.min(ctx.response_budget.most());
+    let is_capped = cap_bytes < u64::try_from(request.max_bytes).unwrap_or(0);
+    let FetchTargets { mut reads, session, is_refused } = match ctx.fetch_sessions.begin(request, version) {
         Ok(targets) => targets,
         Err(error) => {
             let code = session_code(error);
@@ -76,9 +80,13 @@ async fn respond(
         }
     };
     ctx.metrics().limits.reached(Limit::FetchSessions, is_refused.into());
-    let reads = Arc::new(reads);
+    let takes_turns =
+        is_capped && reads.len() > 1 && session.as_ref().is_none_or(|session| !session.incremental);
+    let first = if takes_turns { client.fetch_turn.lock().index_in(&reads) } else { 0 };
+    reads.rotate_left(first);
+    let mut reads = Arc::new(reads);
     let access = FetchAccess { ctx, session: client, is_follower, version };
-    let (rows, charge) = if reports_takeover(ctx, client, version) {
+    let (mut rows, charge) = if reports_takeover(ctx, client, version) {
         let rows = vec![refused(ErrorCode::NOT_LEADER_OR_FOLLOWER); reads.len()];
         (rows, ctx.response_budget.charge(0).await)
     } else if let Some(rack) = &other_zone {
@@ -93,6 +101,12 @@ async fn respond(
         drop((rows, charge));
         let empty = FetchResponse { session_id, throttle_time_ms, ..Default::default() };
         return Ok((empty, ctx.response_budget.charge(0).await));
+    }
+    if takes_turns {
+        *client.fetch_turn.lock() = Turn::after(&reads, &rows, bounds.isolation, cap_bytes);
+        // The response has the order of the request.
+        Arc::make_mut(&mut reads).rotate_right(first);
+        rows.rotate_right(first);
     }
     let shown = match session {
         Some(session) => ctx.fetch_sessions.finish(&session, &reads, rows),
@@ -223,15 +237,16 @@ impl FetchAccess<'_> {
         bounds: ReadBounds,
         max_wait: Duration,
     ) -> Result<(Vec<PartitionData>, ResponseCharge), AnswerError> {
-        let preferred = zones::preferred_replicas(self.ctx, self.session, rack, reads).await?;
-        let max_wait = if preferred.iter().any(Option::is_some) { Duration::ZERO } else { max_wait };
-        let mark = |(read, preferred): (&PartitionRead, &Option<i32>)| PartitionRead {
-            is_redirected: preferred.is_some(),
+        let routings = zones::route(self.ctx, self.session, rack, reads).await?;
+        let serves_all = routings.iter().all(|routing| *routing == Routing::Serve);
+        let max_wait = if serves_all { max_wait } else { Duration::ZERO };
+        let mark = |(read, routing): (&PartitionRead, &Routing)| PartitionRead {
+            is_redirected: *routing != Routing::Serve,
             ..read.clone()
         };
-        let reads = Arc::new(reads.iter().zip(&preferred).map(mark).collect());
+        let reads = Arc::new(reads.iter().zip(&routings).map(mark).collect());
         let (mut rows, charge) = self.read(&reads, bounds, Instant::now() + max_wait).await?;
-        zones::redirect(self.ctx, &mut rows, &preferred);
+        zones::apply(self.ctx, &mut rows, &routings);
         Ok((rows, charge))
     }
 

@@ -44,7 +44,7 @@ pub(crate) struct FetchTargets {
 pub(crate) struct SessionRef {
     pub(crate) id: i32,
     /// Whether the response includes only partitions that have changed.
-    incremental: bool,
+    pub(crate) incremental: bool,
 }
 
 /// Why a request does not fit its session.

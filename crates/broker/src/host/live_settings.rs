@@ -26,6 +26,7 @@ use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node, Transacti
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
 use warnings::Warnings;
 
 /// Settings that connections read without a command.
@@ -44,6 +45,8 @@ pub(crate) struct LiveSettings {
     nodes: watch::Sender<Vec<Node>>,
     /// The live nodes, plus the absent nodes that still have a place.
     placed_nodes: Mutex<Arc<[Node]>>,
+    /// When a node last became live. The log does not say so, so this begins with the time of the replay.
+    pub(crate) last_join: Mutex<Instant>,
     pub(crate) former_leaders: FormerLeaders,
     pub(crate) doctor: Doctor,
     pub(crate) early_acks: EarlyAcks,
@@ -70,6 +73,7 @@ impl LiveSettings {
             telemetry: Telemetry::new(shard.catalog()),
             nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
             placed_nodes: Mutex::new(shard.nodes().placed().cloned().collect()),
+            last_join: Mutex::new(Instant::now()),
             former_leaders: FormerLeaders::default(),
             doctor: Doctor::default(),
             early_acks: EarlyAcks::new(shard),
@@ -108,6 +112,10 @@ impl LiveSettings {
             self.doctor.nodes_changed(self.now(), shard);
             self.level.store(shard.nodes().level(), Ordering::Relaxed);
             self.former_leaders.note_change(&self.nodes.borrow(), shard.nodes());
+            // This comes first, so that no Fetch finds the new node without the time of its arrival.
+            if shard.nodes().live().any(|node| self.nodes.borrow().iter().all(|known| known.id != node.id)) {
+                *self.last_join.lock() = Instant::now();
+            }
             *self.placed_nodes.lock() = shard.nodes().placed().cloned().collect();
             self.nodes.send_replace(shard.nodes().live().cloned().collect());
         }

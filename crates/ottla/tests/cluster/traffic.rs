@@ -2,8 +2,9 @@
 
 use crate::cluster::requests::{create_with, end_offset, fetch, fetched, produce, produced};
 use crate::cluster::world::{Cluster, Node, Peer, eventually};
-use ottla_wire::Uuid;
 use ottla_wire::messages::FetchRequest;
+use ottla_wire::{ErrorCode, Uuid};
+use std::time::Duration;
 
 const BYTES: usize = 20_000;
 
@@ -82,6 +83,9 @@ async fn the_batches_of_a_cheap_topic_do_not_travel_between_nodes() {
 async fn a_consumer_is_sent_to_the_node_in_its_rack() {
     let mut zones = Zones::new(false, "auto").await;
     zones.write().await;
+    // A client that connects just after a node has joined may not know it.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    zones.client = zones.replica.connect().await;
     for (rack, preferred, offsets) in
         [("a", 1, vec![]), ("b", -1, vec![0]), ("", -1, vec![0]), ("c", -1, vec![0])]
     {
@@ -94,4 +98,37 @@ async fn a_consumer_is_sent_to_the_node_in_its_rack() {
         );
     }
     assert!(zones.replica.host.metrics().cross_zone.to_consumers.get() > BYTES as u64);
+    assert_eq!(
+        fetch_from_rack(&mut zones.client, zones.topic, "a").await,
+        (-1, Ok(vec![0])),
+        "it has come back"
+    );
+}
+
+/// The preferred replica, and the offsets of the batches.
+async fn fetch_from_rack(peer: &mut Peer, topic: Uuid, rack: &str) -> (i32, Result<Vec<i64>, ErrorCode>) {
+    let response = peer.call(&FetchRequest { rack_id: rack.into(), ..fetch(topic, 0) }, 13).await;
+    (response.responses[0].partitions[0].preferred_read_replica, fetched(&response))
+}
+
+#[tokio::test]
+async fn a_consumer_refreshes_its_metadata_before_it_is_sent_to_a_new_node_unless_redirects_are_off() {
+    for (selector, first) in [
+        ("org.apache.kafka.common.replica.RackAwareReplicaSelector", Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)),
+        ("org.apache.kafka.common.replica.LeaderSelector", Ok(vec![0])),
+    ] {
+        let settings =
+            [("broker.rack", "a"), ("default.replication.factor", "2"), ("replica.selector.class", selector)];
+        let mut cluster = Cluster::new(&settings);
+        let leader = cluster.node().await;
+        let mut client = leader.connect().await;
+        let topic = create_with(&mut client, &[]).await;
+        produced(&client.call(&produce(10), 9).await).unwrap();
+        cluster.settings[0].1 = "b";
+        let _replica = cluster.node().await;
+        assert_eq!(fetch_from_rack(&mut client, topic, "b").await, (-1, first.clone()));
+        if first.is_err() {
+            eventually(async || fetch_from_rack(&mut client, topic, "b").await == (2, Ok(vec![]))).await;
+        }
+    }
 }

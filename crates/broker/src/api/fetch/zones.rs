@@ -2,37 +2,47 @@
 
 use crate::context::{Context, to_topic_id};
 use crate::fetch::reading::{PartitionRead, TopicKey};
+use crate::fetch::redirects::Routing;
 use crate::host::HostError;
 use crate::peers::routing::TopicLayout;
 use crate::session::Session;
 use ottla_core::Shard;
-use ottla_wire::Records;
+use ottla_types::TopicPartition;
 use ottla_wire::messages::fetch_response::PartitionData;
+use ottla_wire::{ErrorCode, Records};
 use std::collections::BTreeMap;
-use std::time::Duration;
 use tokio::time::Instant;
-
-/// Computing a placement takes time for every partition of the topic, so a failed search is not repeated on each Fetch.
-const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Whether this is a cluster node, and it and the consumer are configured with different zones.
 pub(super) fn is_elsewhere(ctx: &Context, rack: &str) -> bool {
     !rack.is_empty() && ctx.role.is_in_cluster() && ctx.given_settings.rack().is_some_and(|own| own != rack)
 }
 
-/// For each read, the node in the consumer's zone that should serve it instead.
-///
-/// Any node could serve it, but the Java client only accepts one that Metadata lists as a replica of the partition.
-pub(super) async fn preferred_replicas(
+/// Decides for each read whether this node serves it.
+pub(super) async fn route(
     ctx: &Context,
     session: &Session,
     rack: &str,
     reads: &[PartitionRead],
-) -> Result<Vec<Option<i32>>, HostError> {
-    let mut preferred = vec![None; reads.len()];
-    if session.no_closer_replica_at.lock().is_some_and(|time| time.elapsed() < SEARCH_INTERVAL) {
-        return Ok(preferred);
+) -> Result<Vec<Routing>, HostError> {
+    if !ctx.given_settings.redirects_consumers() || !session.redirects.lock().is_search_due(Instant::now()) {
+        return Ok(vec![Routing::Serve; reads.len()]);
     }
+    let closer = preferred_replicas(ctx, session, rack, reads).await?;
+    let last_join = *ctx.host.settings().last_join.lock();
+    Ok(session.redirects.lock().route(Instant::now(), last_join, &closer))
+}
+
+/// For each read, the node in the consumer's zone that should serve it instead.
+///
+/// Any node could serve it, but the Java client only accepts one that Metadata lists as a replica of the partition.
+async fn preferred_replicas(
+    ctx: &Context,
+    session: &Session,
+    rack: &str,
+    reads: &[PartitionRead],
+) -> Result<Vec<Option<(TopicPartition, i32)>>, HostError> {
+    let mut preferred = vec![None; reads.len()];
     let brokers = ctx.brokers(session);
     if brokers.all.iter().all(|broker| broker.rack.as_deref() != Some(rack)) {
         return Ok(preferred);
@@ -49,13 +59,11 @@ pub(super) async fn preferred_replicas(
         for index in
             indexes.into_iter().filter(|index| (0..layout.partitions).contains(&reads[*index].partition))
         {
-            preferred[index] = placement
-                .replicas(reads[index].partition)
-                .iter()
-                .find(|id| brokers.rack_of(*id) == Some(rack));
+            let at = TopicPartition { topic: layout.id, partition: reads[index].partition };
+            let node = placement.replicas(at.partition).iter().find(|id| brokers.rack_of(*id) == Some(rack));
+            preferred[index] = node.map(|node| (at, node));
         }
     }
-    *session.no_closer_replica_at.lock() = preferred.iter().all(Option::is_none).then(Instant::now);
     Ok(preferred)
 }
 
@@ -66,13 +74,17 @@ fn layout_of(shard: &Shard, topic: &TopicKey) -> Option<TopicLayout> {
     }
 }
 
-/// Redirects each row that has a preferred replica and drops its records. Counts the rest as cross-zone traffic.
-pub(super) fn redirect(ctx: &Context, rows: &mut [PartitionData], preferred: &[Option<i32>]) {
-    for (row, preferred) in rows.iter_mut().zip(preferred) {
-        if let Some(id) = preferred.filter(|_| row.error_code == 0) {
-            row.preferred_read_replica = id;
-            row.records = Some(Records::default());
-            row.aborted_transactions = None;
+/// Puts the routings into the rows that have no error. Counts the records that remain as cross-zone traffic.
+pub(super) fn apply(ctx: &Context, rows: &mut [PartitionData], routings: &[Routing]) {
+    for (row, routing) in rows.iter_mut().zip(routings).filter(|(row, _)| row.error_code == 0) {
+        match *routing {
+            Routing::Serve => {}
+            Routing::Refresh => *row = super::refused(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+            Routing::Redirect(id) => {
+                row.preferred_read_replica = id;
+                row.records = Some(Records::default());
+                row.aborted_transactions = None;
+            }
         }
         ctx.metrics().cross_zone.to_consumers.add(row.records.as_ref().map_or(0, Records::len) as u64);
     }
