@@ -23,6 +23,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         fleet::fleet(),
         backlog::backlog(),
         volume::volume(),
+        volume::bucket_bytes(),
     ]
 }
 

@@ -35,6 +35,8 @@ pub(crate) enum Work {
 pub(crate) enum VolumeWork {
     /// Produce as fast as responses allow, while a consumer tails and retention deletes.
     Produce { partitions: u32 },
+    /// Produce to a cluster while a consumer tails, and count the bytes at its store instead.
+    Bucket { nodes: usize, has_wal: bool },
     /// Read a backlog with cold caches.
     ReadAll,
     /// The same for one of its partitions.

@@ -6,14 +6,21 @@
 use ottla_test_support::s3::{self, Response, Store};
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::thread::sleep;
 use std::time::Duration;
+
+#[derive(Default)]
+struct Counts {
+    puts: AtomicU32,
+    uploaded_bytes: AtomicU64,
+    downloaded_bytes: AtomicU64,
+}
 
 /// The objects are freed when this is dropped.
 pub(super) struct MemoryStore {
     pub(super) port: u16,
-    puts: Arc<AtomicU32>,
+    counts: Arc<Counts>,
     _store: Arc<Store>,
 }
 
@@ -22,23 +29,31 @@ impl MemoryStore {
     pub(super) fn start(delay: Duration) -> io::Result<MemoryStore> {
         let store = Arc::<Store>::default();
         let served = Arc::downgrade(&store);
-        let puts = Arc::<AtomicU32>::default();
-        let counted = Arc::clone(&puts);
+        let counts = Arc::<Counts>::default();
+        let counted = Arc::clone(&counts);
         let address = s3::serve(move |request| {
-            counted.fetch_add((request.method == "PUT").into(), Relaxed);
+            counted.uploaded_bytes.fetch_add(request.body.len() as u64, Relaxed);
+            counted.puts.fetch_add((request.method == "PUT").into(), Relaxed);
             sleep(delay / 2);
             let response = match served.upgrade() {
                 Some(store) => store.answer(&request),
                 None => Response::error(404, "NoSuchBucket"),
             };
             sleep(delay / 2);
+            counted.downloaded_bytes.fetch_add(response.body.len() as u64, Relaxed);
             response
         })?;
-        Ok(MemoryStore { port: address.port(), puts, _store: store })
+        Ok(MemoryStore { port: address.port(), counts, _store: store })
     }
 
     /// The PUTs so far.
     pub(super) fn puts(&self) -> u32 {
-        self.puts.load(Relaxed)
+        self.counts.puts.load(Relaxed)
+    }
+
+    /// The bytes that were uploaded and downloaded since the last call.
+    pub(super) fn take_bytes(&self) -> [f64; 2] {
+        [&self.counts.uploaded_bytes, &self.counts.downloaded_bytes]
+            .map(|bytes| bytes.swap(0, Relaxed) as f64)
     }
 }

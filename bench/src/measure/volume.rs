@@ -1,5 +1,6 @@
 //! Stock clients on a broker whose data lies on a throttled volume. The cases with a backlog share one broker.
 
+mod bucket;
 mod device;
 
 use super::worker::Worker;
@@ -52,6 +53,7 @@ impl Volumes {
                 self.backlog = None;
                 return Deployment::start(side, other, unit)?.produce_with_retention(partitions, unit);
             }
+            VolumeWork::Bucket { nodes, has_wal } => return bucket::measure(nodes, has_wal, unit),
             VolumeWork::ReadAll => Reader::All,
             VolumeWork::ReadOnePartition => Reader::OnePartition,
             VolumeWork::ReadBesideProducer { bytes_per_second } => Reader::Beside { bytes_per_second },
@@ -100,7 +102,7 @@ impl Deployment {
         let segment = (retained / 2).clamp(1 << 20, 1 << 30);
         let config = format!("retention.bytes:{retained},segment.bytes:{segment}");
         self.broker.create(BUSY_TOPIC, partitions, &config)?;
-        let mut clients = self.start_clients(BUSY_TOPIC, PRODUCED * unit, 0)?;
+        let mut clients = start_clients(&self.broker.address, BUSY_TOPIC, PRODUCED * unit, 0)?;
         self.count(|| {
             let sample = finished(&clients.ask("go", "done ", LIMIT)?)?;
             // The rewriting that the load has left behind is part of its cost.
@@ -112,7 +114,8 @@ impl Deployment {
     fn fill(self, unit: u64) -> Result<(Deployment, Sample), String> {
         self.broker.create(BACKLOG_TOPIC, BACKLOG_PARTITIONS, "")?;
         self.broker.create(BUSY_TOPIC, 12, "")?;
-        let line = self.start_clients(BACKLOG_TOPIC, BACKLOG * unit, 0)?.ask("go", "done ", LIMIT)?;
+        let line = start_clients(&self.broker.address, BACKLOG_TOPIC, BACKLOG * unit, 0)?
+            .ask("go", "done ", LIMIT)?;
         Ok((self, finished(&line)?))
     }
 
@@ -138,7 +141,8 @@ impl Deployment {
             Reader::OnePartition => self.count(|| read(1, "in_first_partition")),
             // The device's traffic cannot be attributed to either client, so it is not counted.
             Reader::Beside { bytes_per_second } => {
-                let mut clients = self.start_clients(BUSY_TOPIC, i64::MAX as u64, bytes_per_second)?;
+                let mut clients =
+                    start_clients(&self.broker.address, BUSY_TOPIC, i64::MAX as u64, bytes_per_second)?;
                 clients.send("go")?;
                 std::thread::sleep(HEAD_START);
                 let mut sample = read(BACKLOG_PARTITIONS, "records")?;
@@ -147,15 +151,6 @@ impl Deployment {
                 Ok(sample)
             }
         }
-    }
-
-    fn start_clients(&self, topic: &str, bytes: u64, bytes_per_second: u64) -> Result<Worker, String> {
-        let mut java = programs::java(&kafka::fetch()?);
-        java.arg(process::root().join("e2e/bench/data/Volume.java"));
-        java.args([&self.broker.address, topic, &bytes.to_string(), &bytes_per_second.to_string()]);
-        let clients = Worker::start(&mut java)?;
-        clients.receive("ready", Duration::from_secs(180))?;
-        Ok(clients)
     }
 
     /// Adds the traffic and the broker's CPU time to the sample of `work`.
@@ -187,6 +182,15 @@ impl Deployment {
         }
         Err("the broker keeps using its storage without a load".to_owned())
     }
+}
+
+fn start_clients(bootstrap: &str, topic: &str, bytes: u64, bytes_per_second: u64) -> Result<Worker, String> {
+    let mut java = programs::java(&kafka::fetch()?);
+    java.arg(process::root().join("e2e/bench/data/Volume.java"));
+    java.args([bootstrap, topic, &bytes.to_string(), &bytes_per_second.to_string()]);
+    let clients = Worker::start(&mut java)?;
+    clients.receive("ready", Duration::from_secs(180))?;
+    Ok(clients)
 }
 
 fn finished(line: &str) -> Result<Sample, String> {

@@ -1,7 +1,7 @@
 //! What a record costs on a cloud's default volume, whose limits the disk of a test machine hides.
 
 use crate::scenario::{Case, Scenario};
-use crate::sides::Side::{KafkaCache, OttlaDisk};
+use crate::sides::Side::{Bucket, KafkaCache, OttlaDisk};
 use crate::work::{VolumeWork, Work};
 
 const METHOD: &str = "The data lies in ext4 on a loop device that is limited to 125 MB/s and 3,000 operations per \
@@ -30,5 +30,21 @@ pub(super) fn volume() -> Scenario {
         millis: 0,
         rounds: 1,
         cases: cases.map(|(name, work)| Case::new(name, Work::Volume(work), &[KafkaCache, OttlaDisk])).into(),
+    }
+}
+
+pub(super) fn bucket_bytes() -> Scenario {
+    let case = |name, nodes, has_wal| {
+        Case::new(name, Work::Volume(VolumeWork::Bucket { nodes, has_wal }), &[Bucket])
+    };
+    Scenario {
+        name: "bucket-bytes",
+        title: "The bytes that a cluster sends to its store and reads from it",
+        method: "The clients are those of `volume`. After a warm-up that fills the tail, they write `--megabytes` to 12 \
+                 partitions. The store is in memory, takes 5 ms per request, and counts the bytes of all bodies. The \
+                 WAL is a second bucket of the same store, so its bytes are included.",
+        millis: 0,
+        rounds: 1,
+        cases: vec![case("one node", 1, false), case("three nodes", 3, false), case("with a WAL", 3, true)],
     }
 }

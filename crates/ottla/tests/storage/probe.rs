@@ -241,5 +241,5 @@ fn a_probe_that_is_interrupted_deletes_its_objects() {
 fn a_trickle_costs_little_more_than_an_idle_cluster() {
     let estimate: serde_json::Value =
         serde_json::from_str(&World::new().out("cost --rate 100B/s --json", "")).unwrap();
-    assert_eq!(estimate["per_month"].as_f64().unwrap().round(), 26.0);
+    assert_eq!(estimate["per_month"].as_f64().unwrap().round(), 25.0);
 }

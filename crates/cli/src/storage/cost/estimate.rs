@@ -1,6 +1,7 @@
 //! The requests of a cluster with the default configuration, under a steady load of many producers that is spread
 //! evenly over the nodes.
 
+mod bucket_traffic;
 mod traffic;
 
 use super::Requests;
@@ -31,8 +32,6 @@ const JOB_BYTES: f64 = 256.0 * MIB;
 const BUFFER_BYTES: f64 = 32.0 * MIB;
 /// `ottla.cluster.cache.bytes`.
 const CACHE_BYTES: f64 = 64.0 * MIB;
-/// How many buffers of a job have a batch from one slot. It depends on the producers, and lies between 1 and 8.
-const READS_PER_SLOT: f64 = 2.0;
 /// One sweep every half `ottla.bucket.delete.delay.ms`.
 const SWEEPS_PER_SECOND: f64 = 1.0 / 30.0;
 /// With a WAL, each node reads from the bucket every 2 s, to learn whether it still can.
@@ -83,6 +82,11 @@ impl Load {
         if is_bulk { share } else { 0.0 }
     }
 
+    /// How many nodes write data objects. Without a WAL, the leader writes none.
+    fn uploaders(&self) -> f64 {
+        if self.uploaded_by_node() > 0.0 { self.nodes - 1.0 + f64::from(self.has_wal) } else { 0.0 }
+    }
+
     /// Whether the leader sends the log to the replicas, which otherwise read it from the bucket.
     fn is_pushed(&self) -> bool {
         self.has_wal || (self.write_path == WritePath::Fast && self.groups > 0.0)
@@ -113,7 +117,7 @@ impl Load {
         } = *self;
         let replicas = nodes - 1.0;
         let uploaded = self.uploaded_by_node();
-        let uploaders = if uploaded > 0.0 { replicas + f64::from(has_wal) } else { 0.0 };
+        let uploaders = self.uploaders();
         let flushes = if producers_wait {
             URGENT_OBJECTS_PER_SECOND.min(uploaded / request_bytes)
         } else {
@@ -148,11 +152,7 @@ impl Load {
             // In one zone, the consumers of a partition use the node of its producers, which has the object in memory.
             ("data objects, read in other zones", "get", objects * (nodes - nodes / zones.min(nodes))),
             ("data objects, swept", "list", uploaders.min(1.0) * SWEEPS_PER_SECOND),
-            (
-                "rewriting",
-                "get",
-                objects * (JOB_BYTES - CACHE_BYTES) / BUFFER_BYTES + with_data * READS_PER_SLOT,
-            ),
+            ("rewriting", "get", objects * (JOB_BYTES - CACHE_BYTES) / BUFFER_BYTES + with_data),
             (
                 "runs and snapshots",
                 "put",
@@ -274,6 +274,16 @@ mod tests {
             [12.0, 6.0, 0.0]
         );
         assert_eq!(crossings(WritePath::Fast, 1.0), 0.0);
+    }
+
+    #[test]
+    fn a_byte_in_the_log_is_written_twice_and_read_by_each_replica_and_by_the_flush() {
+        let megabytes =
+            |load: Load| load.bucket_traffic().iter().map(|row| row.bytes_per_second / 1e6).sum::<f64>();
+        assert_eq!(megabytes(load(1.0, 1.0)), 3.0);
+        assert_eq!(megabytes(load(1.0, 3.0)), 5.0);
+        assert_eq!(megabytes(Load { partitions: 100.0, ..load(1.0, 3.0) }), 7.0);
+        assert_eq!(megabytes(Load { has_wal: true, ..load(1.0, 3.0) }), 2.0);
     }
 
     #[test]
