@@ -9,7 +9,7 @@ mod file;
 mod flags;
 mod images;
 mod kafka;
-mod process;
+pub(crate) mod process;
 #[cfg(feature = "cli")]
 mod properties;
 mod providers;
@@ -274,7 +274,7 @@ impl Config {
     /// A key is unknown or does not take its value.
     pub fn settings(&self) -> Result<Settings, BadConfig> {
         let process = Process {
-            memory_bytes: process::memory_bytes(),
+            memory_bytes: process::system_memory().bytes,
             cores: process::cores(self.cores),
             is_in_cluster: self.is_cluster(),
             has_bucket: self.bucket.is_some(),

@@ -17,6 +17,7 @@ mod users;
 pub use broker::{Broker, Builder};
 #[cfg(feature = "cli")]
 pub use config::parse_properties;
+pub use config::process::{SystemMemory, system_memory};
 pub use config::{BadConfig, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig, Storage, without_unit};
 pub use error::{BrokerFailure, StartError, TestError};
 pub use offline::OfflineLog;

@@ -1,5 +1,6 @@
 //! The memory and the file descriptors of `ottla serve`.
 
+use ottla_core::config::MEMORY_LIMIT;
 use ottla_node::Config;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -20,12 +21,14 @@ pub(crate) fn log_memory(config: &Config) {
     // The start reports settings that are not valid.
     let Ok(settings) = config.settings() else { return };
     let memory = &settings.memory;
+    let is_given = settings.given(MEMORY_LIMIT).is_some_and(|value| !value.trim().starts_with('-'));
     tracing::info!(
         target: LOG_TARGET,
         limit_bytes = memory.limit,
         for_stored_state_bytes = memory.state,
         network_threads = settings.threads().network,
         io_threads = settings.threads().io,
+        limit_from = if is_given { MEMORY_LIMIT } else { ottla_node::system_memory().source },
         "memory"
     );
     for (key, value) in &memory.corrected {

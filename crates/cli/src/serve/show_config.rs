@@ -10,7 +10,7 @@ use clap::{Args, ValueEnum};
 use ottla_core::config::{
     BrokerKey, Kind, NO_EFFECT, Settings, TOPIC_KEYS, broker_key, broker_keys, group_keys,
 };
-use ottla_node::{Config, FLAG_KEYS, FlagKey, Storage};
+use ottla_node::{Config, FLAG_KEYS, FlagKey, StartError, Storage};
 use serde_json::{Value, json};
 
 /// List the configuration keys with their description, valid values, default, and the value that `ottla serve` would
@@ -70,7 +70,17 @@ impl ShowConfig {
         if let Some(warning) = merge::ignored_listen(&self.serve, &config) {
             say(warning);
         }
-        config.check_listeners().map_err(|error| Failure::new(in_one_line(error)))?;
+        match config.check_listeners() {
+            // The configuration may be that of another machine. An address without a valid form is wrong everywhere.
+            Err(StartError::Listen { address, source })
+                if source.kind() != std::io::ErrorKind::InvalidInput =>
+            {
+                say(format!(
+                    "this machine cannot listen on {address}, so the listeners were not checked: {source}"
+                ));
+            }
+            checked => checked.map_err(|error| Failure::new(in_one_line(error)))?,
+        }
         let all = self.rows(&config, &config.settings().map_err(refused)?);
         let mut rows: Vec<&KeyRow> = all.iter().filter(|row| row.name.contains(&self.name)).collect();
         if rows.is_empty()

@@ -36,10 +36,16 @@ impl Config {
         image.complete_listeners(is_bitnami)?;
         image.read_cluster_id()?;
         image.read_stores()?;
-        unknown.extend(image.read_jaas_option()?);
+        let unreadable_jaas_file = image.read_jaas_option();
         image.read_allowed_urls()?;
         if is_bitnami {
             bitnami::complete_security(&mut image)?;
+        }
+        // Only at this point have all other sources of users been read.
+        match unreadable_jaas_file {
+            Some((_, error)) if image.needs_jaas_file() => return Err(error),
+            Some((variable, _)) => unknown.push(variable.to_owned()),
+            None => {}
         }
         Ok(unknown)
     }

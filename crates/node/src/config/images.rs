@@ -144,24 +144,21 @@ impl<'a> Image<'a> {
         Ok(())
     }
 
-    /// Reads the JAAS file that the options of the JVM name. Returns their variable if the file cannot be read and no
-    /// listener needs it.
-    pub(super) fn read_jaas_option(&mut self) -> Result<Option<String>, BadConfig> {
+    /// Reads the JAAS file that the options of the JVM name. If that fails, returns their variable and the error,
+    /// which matters only if [`Image::needs_jaas_file`].
+    pub(super) fn read_jaas_option(&mut self) -> Option<(&'static str, BadConfig)> {
         let has_file =
             |variable: &&str| self.variable(variable).is_some_and(|options| options.contains(JAAS_PROPERTY));
-        let Some(variable) = JAVA_OPTIONS.into_iter().rfind(has_file) else { return Ok(None) };
-        let Some(path) = self.system_properties().remove(JAAS_PROPERTY) else { return Ok(None) };
+        let variable = JAVA_OPTIONS.into_iter().rfind(has_file)?;
+        let path = self.system_properties().remove(JAAS_PROPERTY)?;
         // With a second equals sign, Java reads no other file.
         let path = path.trim_start_matches('=');
         let path = path.strip_prefix("file://").or(path.strip_prefix("file:")).unwrap_or(path);
-        match self.read_jaas_file(variable, path.as_ref()) {
-            Err(_) if !self.needs_jaas_file() => Ok(Some(variable.to_owned())),
-            result => result.map(|()| None),
-        }
+        Some((variable, self.read_jaas_file(variable, path.as_ref()).err()?))
     }
 
     /// Whether a listener offers PLAIN, and no key gives it users.
-    fn needs_jaas_file(&self) -> bool {
+    pub(super) fn needs_jaas_file(&self) -> bool {
         self.listeners_with("SASL").iter().any(|listener| {
             let value = |key: &str| match self.key(&format!("listener.name.{listener}.{key}")) {
                 "" => self.key(key),

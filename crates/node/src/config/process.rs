@@ -12,22 +12,45 @@ pub(super) fn cores(given: Option<usize>) -> usize {
     option_env!("OTTLA_TEST_CORES").and_then(|cores| cores.parse().ok()).or(given).unwrap_or_else(|| *CORES)
 }
 
-/// The limit of the process's cgroup, else half of the machine's memory, in bytes. No limit if neither is known.
-pub(super) fn memory_bytes() -> u64 {
-    static BYTES: LazyLock<u64> = LazyLock::new(|| memory_below(Path::new("/")));
-    *BYTES
+/// The default of the memory limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SystemMemory {
+    /// Practically unlimited if the system does not tell.
+    pub bytes: u64,
+    /// Where the number comes from, for the log.
+    pub source: &'static str,
 }
 
-fn memory_below(root: &Path) -> u64 {
+/// The limit of the process's cgroup, else half of the machine's memory.
+pub fn system_memory() -> SystemMemory {
+    static MEMORY: LazyLock<SystemMemory> = LazyLock::new(|| memory_below(Path::new("/")));
+    *MEMORY
+}
+
+fn memory_below(root: &Path) -> SystemMemory {
     let read = |path: &Path| fs::read_to_string(root.join(path)).unwrap_or_default();
     let machine = machine_bytes(&read(Path::new("proc/meminfo"))).unwrap_or(u64::MAX);
     let memberships = read(Path::new("proc/self/cgroup"));
     let limits = memberships.lines().filter_map(hierarchy).flat_map(|(mount, file, group)| {
         // A container sees its own cgroup at the mount point, whatever its path is. The limit may be a parent's.
-        group.ancestors().filter_map(move |group| read(&mount.join(group).join(file)).trim().parse().ok())
+        group.ancestors().flat_map(move |group| {
+            let folder = mount.join(group);
+            [
+                read(&folder.join(file)).trim().parse().ok(),
+                inherited_limit(&read(&folder.join("memory.stat"))),
+            ]
+        })
     });
     // Version 1 writes a huge number for no limit.
-    limits.min().filter(|limit| *limit < machine).unwrap_or(machine / 2)
+    match limits.flatten().min().filter(|limit| *limit < machine) {
+        Some(bytes) => SystemMemory { bytes, source: "the cgroup" },
+        None => SystemMemory { bytes: machine / 2, source: "half of the machine" },
+    }
+}
+
+/// Version 1 also shows the limit of a parent that the container cannot see, such as that of a task on Amazon ECS.
+fn inherited_limit(stat: &str) -> Option<u64> {
+    stat.lines().find_map(|line| line.strip_prefix("hierarchical_memory_limit ")?.parse().ok())
 }
 
 fn machine_bytes(meminfo: &str) -> Option<u64> {
@@ -60,7 +83,7 @@ mod tests {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         }
-        memory_below(root.path())
+        memory_below(root.path()).bytes
     }
 
     #[test]
@@ -81,5 +104,14 @@ mod tests {
         let unlimited = [("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n")];
         assert_eq!(memory("4:memory:/\n", &unlimited), 4 * GIB);
         assert_eq!(memory("", &[]), 4 * GIB);
+    }
+
+    #[test]
+    fn the_limit_of_an_invisible_parent_counts() {
+        let task = [
+            ("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n"),
+            ("sys/fs/cgroup/memory/memory.stat", "cache 0\nhierarchical_memory_limit 1073741824\n"),
+        ];
+        assert_eq!(memory("4:memory:/ecs/task/1f\n", &task), GIB);
     }
 }

@@ -324,3 +324,30 @@ fn kafkas_list_of_allowed_urls_allows_http_for_the_keys_that_it_names() {
         assert_eq!(changed.contains("ottla.sasl.oauthbearer.jwks.allow.http"), is_set, "{changed}");
     }
 }
+
+#[test]
+fn a_missing_jaas_file_is_ignored_if_the_variables_of_bitnami_name_the_users() {
+    let listener = "
+        KAFKA_CFG_LISTENERS=SASL://:0
+        KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=SASL:SASL_PLAINTEXT
+        KAFKA_CFG_SASL_ENABLED_MECHANISMS=PLAIN
+        KAFKA_OPTS=-Djava.security.auth.login.config=FOLDER/missing.conf";
+    let folder = tempfile::tempdir().unwrap();
+    let with_users = [listener, "KAFKA_CLIENT_USERS=ann", "KAFKA_CLIENT_PASSWORDS=secret"];
+    for (blocks, is_accepted) in [(&with_users[..], true), (&[listener], false)] {
+        let output = command(folder.path(), blocks, "config").output().unwrap();
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success() == is_accepted && message.contains("KAFKA_OPTS"), "{message}");
+    }
+}
+
+#[test]
+fn the_settings_of_another_machine_are_printed_although_its_name_does_not_resolve() {
+    // A label of this length is invalid, so no name server is asked.
+    let listeners = format!("KAFKA_LISTENERS=PLAINTEXT://{}:9092", "k".repeat(70));
+    let folder = tempfile::tempdir().unwrap();
+    let output = command(folder.path(), &[&listeners], "config").output().unwrap();
+    let [settings, warning] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    assert!(output.status.success() && warning.contains("cannot listen on kkk"), "{warning}");
+    assert!(settings.contains("listeners = PLAINTEXT://kkk"), "{settings}");
+}

@@ -97,6 +97,9 @@ mod tests {
             "Offset;Topic;Partition\n9;t;1\n;;",
             "t\t1\t9",
             "t 1  9",
+            "t,1,9,",
+            "t;1;9;;\r\n;;;;",
+            "\"g,1\",t,1,9,",
             "g,1,t,1,9",
             "TOPIC PARTITION CURRENT-OFFSET LOG-END-OFFSET\nt 1 9 20",
             "topic,partition,offset\n\"t\", 1, 9\n",
@@ -118,6 +121,8 @@ mod tests {
     fn a_doubtful_file_is_refused() {
         for (text, reason) in [
             ("", "no offsets"),
+            ("t,1,,", "the offset \"\""),
+            ("g,t,1,", "the partition \"t\""),
             ("t,1", "line 1 is neither"),
             ("t,1,9\nt,1,8", "two different offsets"),
             ("t,0,1\nt,1,\"1,500\"", "line 2 has the offset \"1,500\""),

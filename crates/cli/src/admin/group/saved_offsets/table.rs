@@ -46,13 +46,17 @@ pub(super) fn entries(text: &str, group: &str) -> Result<Vec<Entry>, String> {
     let first_line = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
     let separator =
         ['\t', ';', ','].into_iter().find(|one| first_line.matches(*one).count() >= 2).unwrap_or(' ');
-    let rows = rows(text, separator)?;
+    let mut rows = rows(text, separator)?;
     let is_heading = |fields: &[String]| {
         fields.iter().skip(1).any(|one| one.eq_ignore_ascii_case("partition"))
             && fields.iter().all(|one| one.parse::<i64>().is_err())
     };
     let heading = rows.first().and_then(|(_, fields)| Columns::of_heading(fields));
     let has_heading = heading.is_some();
+    for (_, fields) in rows.iter_mut().filter(|_| !has_heading) {
+        // A spreadsheet pads its rows with separators. The offset is in the last field that has a value.
+        while fields.len() > 3 && fields.pop_if(|field| field.is_empty()).is_some() {}
+    }
     let has_group = rows.iter().all(|(_, fields)| fields.len() > 3);
     let columns = heading.unwrap_or_else(|| Columns::by_position(has_group));
     let mut entries = Vec::new();
