@@ -80,6 +80,9 @@ class Pod:
                     value = self.localize(expand(value, variables))
                 case {"valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}:
                     value = self.name
+                case {"valueFrom": {"fieldRef": {"fieldPath": "metadata.labels['topology.kubernetes.io/zone']"}}}:
+                    # The first pod lacks the label, as on Kubernetes before 1.35.
+                    value = "" if self.name.endswith("-0") else f"zone-of-{self.name}"
                 case {"valueFrom": {"secretKeyRef": {"name": secret, "key": key}}}:
                     value = self.release.secrets[secret][key]
                 case _:

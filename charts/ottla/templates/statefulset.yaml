@@ -4,6 +4,10 @@
 {{- $firstUsers := ternary list .Values.sasl.firstUsers.names $isCluster }}
 {{- $tls := .Values.tls }}
 {{- $mountsTls := and $tls.enabled (or $tls.keystoreKey (ne $tls.clientAuth "none")) }}
+{{- $hasZone := hasKey .Values.config "broker.rack" }}
+{{- range .Values.extraEnv }}
+{{- if has .name (list "OTTLA_ZONE" "KAFKA_BROKER_RACK" "KAFKA_CFG_BROKER_RACK") }}{{ $hasZone = true }}{{ end }}
+{{- end }}
 apiVersion: apps/v1
 # Also for a cluster, whose nodes have no volumes: a node keeps its broker id by its advertised address.
 kind: StatefulSet
@@ -16,8 +20,9 @@ spec:
   replicas: {{ include "ottla.replicas" . }}
   podManagementPolicy: Parallel
   {{- if $isCluster }}
-  # In a rolling update, clients learn of the restarted node before the next one stops.
-  minReadySeconds: 10
+  # In a rolling update, clients reach the restarted node before the next one stops. The cluster's DNS caches its old
+  # address for up to 30 s, and a JVM does so for another 30 s.
+  minReadySeconds: 70
   {{- end }}
   selector:
     matchLabels: {{- include "ottla.selector" . | nindent 6 }}
@@ -82,6 +87,11 @@ spec:
               {{- else }}
               value: "off"
               {{- end }}
+            {{- if and $isCluster (not $hasZone) }}
+            # Kubernetes 1.35 and later copy this label from the machine. Without it, the node has no zone.
+            - name: KAFKA_BROKER_RACK
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- end }}
             {{- include "ottla.env" . | nindent 12 }}
             - name: KAFKA_ADVERTISED_LISTENERS
               value: INTERNAL://{{ $host }}:9092
