@@ -30,6 +30,7 @@ pub mod raw;
 mod recoveries;
 mod registry;
 pub mod rest;
+mod rolling;
 mod settings;
 mod sim;
 mod soak;
@@ -81,6 +82,8 @@ pub enum Driver {
     FalseAlarms(false_alarms_command::Action),
     /// Measure how long stock clients pause when nodes fail, and compare long pauses with Apache Kafka.
     Failover(failover::Options),
+    /// Add, restart and retire nodes under stock clients, with and without a rack.
+    Rolling(rolling::Options),
     /// Drop packets and change clocks in network namespaces, and judge stock clients while the fault lasts.
     Network(network::Options),
     /// Check what takeovers and restarts cost clients, also on an old cluster.
@@ -127,6 +130,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Frameworks(options) => frameworks::run(&options),
         Driver::FalseAlarms(action) => false_alarms_command::run(&action),
         Driver::Failover(options) => failover::run(&options),
+        Driver::Rolling(options) => rolling::run(&options),
         Driver::Network(options) => network::run(&options),
         Driver::Takeovers(check) => takeovers::run(&check),
         Driver::Monitoring(options) => monitoring::run(&options),

@@ -123,7 +123,7 @@ func produce() {
 }
 
 func consume(activity, topic string) {
-	client := connect(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(name+"-"+activity))
+	client := connect(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(name+"-"+activity), kgo.Rack(os.Getenv("WORKLOAD_RACK")))
 	repeat(activity, 10*time.Millisecond, func() error {
 		fetches := client.PollFetches(ctx)
 		fetches.EachRecord(func(record *kgo.Record) { fmt.Println(activity, record.Partition, string(record.Value)) })

@@ -112,6 +112,7 @@ public final class Workload {
     KafkaConsumer<String, String> consumer(String activity, Map<String, Object> further) {
         Map<String, Object> settings = settings(further);
         settings.putAll(Map.of("group.id", name + "-" + activity, "auto.offset.reset", "earliest"));
+        settings.put("client.rack", System.getenv().getOrDefault("WORKLOAD_RACK", ""));
         return new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
     }
 

@@ -1,5 +1,6 @@
 """The workload with kafka-python. It has no pipeline."""
 
+import os
 import sys
 import time
 from pathlib import Path
@@ -18,13 +19,17 @@ def produce():
 
     def send():
         for partition in range(PARTITIONS):
-            producer.send(INPUT, b"0", partition=partition).add_callback(lambda sent: report(f"produce {sent.partition}"))
+            result = producer.send(INPUT, b"0", partition=partition)
+            result.add_callback(lambda sent: report(f"produce {sent.partition}"))
+            result.add_errback(lambda error: report(f"failed {error!r}"))
 
     repeat("produce", 1, send)
 
 
 def consume(activity, topic):
-    consumer = KafkaConsumer(topic, group_id=f"{NAME}-{activity}", auto_offset_reset="earliest", **CLUSTER)
+    # Version 2 has no such setting.
+    rack = {"client_rack": os.environ["WORKLOAD_RACK"]} if "WORKLOAD_RACK" in os.environ else {}
+    consumer = KafkaConsumer(topic, group_id=f"{NAME}-{activity}", auto_offset_reset="earliest", **CLUSTER, **rack)
     # A consumer that joins before it has the topic's metadata can get an empty assignment.
     consumer.partitions_for_topic(topic)
 

@@ -22,13 +22,15 @@ async function produce() {
   const producer = kafka.producer();
   await producer.connect();
   await repeat("produce", async () => {
-    await producer.send({ topic: input, messages: PARTITIONS.map((partition) => ({ partition, value: "0" })) });
-    PARTITIONS.forEach((partition) => console.log("produce", String(partition)));
+    await producer.send({ topic: input, messages: PARTITIONS.map((partition) => ({ partition, value: "0" })) }).then(
+      () => PARTITIONS.forEach((partition) => console.log("produce", String(partition))),
+      (error) => console.log("failed", error.message),
+    );
   });
 }
 
 async function consume(activity, topic) {
-  const consumer = kafka.consumer({ groupId: `${name}-${activity}` });
+  const consumer = kafka.consumer({ groupId: `${name}-${activity}`, rackId: process.env.WORKLOAD_RACK });
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
   await consumer.run({ eachMessage: async ({ partition, message }) => console.log(`${activity} ${partition} ${message.value}`) });

@@ -31,7 +31,8 @@ def report_error(word, error):
 
 
 def consumer_for(activity, further=None):
-    return Consumer(CLUSTER | {"group.id": f"{NAME}-{activity}", "auto.offset.reset": "earliest"} | (further or {}))
+    rack = {"client.rack": os.environ.get("WORKLOAD_RACK", "")}
+    return Consumer(CLUSTER | rack | {"group.id": f"{NAME}-{activity}", "auto.offset.reset": "earliest"} | (further or {}))
 
 
 def produce():

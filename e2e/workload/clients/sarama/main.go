@@ -71,6 +71,7 @@ func produce() {
 	producer := must(sarama.NewSyncProducer(seeds, settings()))
 	repeat("produce", func() error {
 		if err := producer.SendMessages(messages(input, "0")); err != nil {
+			fmt.Println("failed", err)
 			return err
 		}
 		for partition := range partitions {
@@ -94,7 +95,9 @@ func (h handler) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.
 }
 
 func consume(activity, topic string) {
-	consumer := must(sarama.NewConsumerGroup(seeds, name+"-"+activity, settings()))
+	config := settings()
+	config.RackID = os.Getenv("WORKLOAD_RACK")
+	consumer := must(sarama.NewConsumerGroup(seeds, name+"-"+activity, config))
 	repeat(activity, func() error { return consumer.Consume(context.Background(), []string{topic}, handler{activity}) })
 }
 
