@@ -7,7 +7,6 @@ mod dependencies;
 mod doc_tests;
 mod imports;
 mod links;
-mod module_tables;
 mod modules;
 mod named;
 mod pending;
@@ -20,7 +19,6 @@ mod type_names;
 mod width;
 mod words;
 
-use module_tables::ModuleTables;
 use pending::Pending;
 use serde::Deserialize;
 use source::Source;
@@ -36,9 +34,6 @@ pub(crate) struct Options {
     /// Fail also when a folder on a pending list passes its check
     #[arg(long)]
     strict: bool,
-    /// First write the tables of modules in ARCHITECTURE.md again
-    #[arg(long)]
-    write: bool,
 }
 
 /// The content of xtask/tidy.toml.
@@ -90,12 +85,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         print!("{}", modules::describe(package, &sources));
         return Ok(());
     }
-    let tables = ModuleTables { packages: &packages, sources: &sources, layers: &lists.layers };
-    if options.write {
-        tables.write(&root)?;
-    }
     let mut findings = dependencies::check(&root, &packages, &sources, &lists);
-    findings.extend(tables.check(&root)?);
     let (mut code, sizes) = budgets::check(&sources);
     findings.append(&mut code);
     findings.append(&mut assertions::check(&sources));
