@@ -3,6 +3,7 @@
 import asyncio
 import os
 import sys
+import threading
 from pathlib import Path
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
@@ -38,4 +39,8 @@ async def consume():
             report(f"consume {record.partition} {record.value.decode()}")
 
 
-run(produce=lambda: asyncio.run(produce()), consume=lambda: asyncio.run(consume()))
+def in_thread(activity):
+    return threading.Thread(target=lambda: asyncio.run(activity()), daemon=True).start
+
+
+run(produce=in_thread(produce), consume=in_thread(consume))
