@@ -19,6 +19,10 @@ const CLIENTS: [&str; 9] = [
     "sarama",
     "kafkajs",
 ];
+/// These libraries keep waiting for a preferred replica that has left the cluster; docs/guide/clients.md has the
+/// remedies. Their pause is reported, but not judged, once the node in their zone is gone for good.
+const WAIT_FOR_RETIRED_NODE: [&str; 3] =
+    ["franz-go-with-rack", "franz-go-1-21-with-rack", "kafkajs-with-rack"];
 const ACTIVITIES: &[Activity] = &[Activity::Produce, Activity::Consume];
 const LOAD: Load = Load { workers: 0, record_bytes: 10, pause: Duration::from_secs(1) };
 /// The zone of each node.
@@ -114,9 +118,14 @@ impl Check {
         if !(f64::EPSILON..=MAX_FETCHES_PER_SECOND).contains(&rate) {
             self.failures.push(format!("{title}: a node got {rate:.0} fetches per second and consumer"));
         }
+        let is_retired = self.deployment.nodes[NEAR_NODE].process().is_none();
         let mut longest = (Duration::ZERO, "");
         for Workload { name, journal, .. } in &self.workloads {
             let pause = journal.longest_pause(Activity::Consume, &watch);
+            if is_retired && WAIT_FOR_RETIRED_NODE.contains(&name.as_str()) {
+                println!("{title}: {name} got no records for {pause:.0?}, which is a known limitation");
+                continue;
+            }
             longest = longest.max((pause, name));
             if pause > MAX_PAUSE {
                 self.failures.push(format!("{title}: {name} got no records for {pause:.0?}"));

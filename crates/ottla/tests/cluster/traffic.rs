@@ -98,11 +98,9 @@ async fn a_consumer_is_sent_to_the_node_in_its_rack() {
         );
     }
     assert!(zones.replica.host.metrics().cross_zone.to_consumers.get() > BYTES as u64);
-    assert_eq!(
-        fetch_from_rack(&mut zones.client, zones.topic, "a").await,
-        (-1, Ok(vec![0])),
-        "it has come back"
-    );
+    // A consumer that keeps coming back is served.
+    eventually(async || fetch_from_rack(&mut zones.client, zones.topic, "a").await == (-1, Ok(vec![0])))
+        .await;
 }
 
 /// The preferred replica, and the offsets of the batches.

@@ -2,7 +2,7 @@
 
 use crate::context::{Context, to_topic_id};
 use crate::fetch::reading::{PartitionRead, TopicKey};
-use crate::fetch::redirects::Routing;
+use crate::fetch::redirects::{Candidate, Routing};
 use crate::host::HostError;
 use crate::peers::routing::TopicLayout;
 use crate::session::Session;
@@ -41,7 +41,7 @@ async fn preferred_replicas(
     session: &Session,
     rack: &str,
     reads: &[PartitionRead],
-) -> Result<Vec<Option<(TopicPartition, i32)>>, HostError> {
+) -> Result<Vec<Option<Candidate>>, HostError> {
     let mut preferred = vec![None; reads.len()];
     let brokers = ctx.brokers(session);
     if brokers.all.iter().all(|broker| broker.rack.as_deref() != Some(rack)) {
@@ -61,7 +61,7 @@ async fn preferred_replicas(
         {
             let at = TopicPartition { topic: layout.id, partition: reads[index].partition };
             let node = placement.replicas(at.partition).iter().find(|id| brokers.rack_of(*id) == Some(rack));
-            preferred[index] = node.map(|node| (at, node));
+            preferred[index] = node.map(|node| Candidate { at, offset: reads[index].from.0, node });
         }
     }
     Ok(preferred)
