@@ -129,7 +129,10 @@ fn a_scan_shows_what_lies_between_two_positions() {
     assert_eq!(reader.segment_of(first), reader.segment_of(end));
     let mut seen = Vec::new();
     let mut show = |at: LogPosition, bytes: &[u8]| {
-        assert_eq!(at.0, first.0 + seen.len() as u64);
+        // Only the padding of a group may be left out.
+        let next = first.0 + seen.len() as u64;
+        assert!([next, ottla_disk_format::align_up(next)].contains(&at.0), "{at:?} follows {next}");
+        seen.resize((at.0 - first.0) as usize, 0);
         seen.extend_from_slice(bytes);
         Ok(())
     };
