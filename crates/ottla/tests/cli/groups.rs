@@ -91,6 +91,28 @@ async fn lag_that_an_open_transaction_holds_back_is_named() {
 }
 
 #[tokio::test]
+async fn the_command_and_the_console_agree_on_lag() {
+    let broker = TestBroker(Broker::in_memory().http("127.0.0.1:0").start().unwrap());
+    broker.out("produce t", &"record\n".repeat(10));
+    broker.out("group reset behind -t t --to 1 --create", "");
+    broker.out("group reset share -t t --to 6 --share", "");
+    broker.out("topic delete-records t --before 4", "");
+    let _open = leave_open(&broker, "x").await;
+    broker.out("produce t", "after\n");
+    broker.out("group reset uncommitted -t t --to 11 --create", "");
+
+    let response = crate::security::world::http_get(&broker.0, "/api/v1/groups");
+    let console: serde_json::Value =
+        serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+    for groups in [&broker.json("group list"), &console["groups"]] {
+        let figures =
+            [0, 1, 2].map(|row| ["lag", "held_back"].map(|name| groups[row][name].as_i64().unwrap_or(0)));
+        assert_eq!(figures, [[8, 2], [6, 0], [1, 0]], "{groups}");
+    }
+    assert_eq!(broker.column("group offsets behind", "deleted"), "3");
+}
+
+#[tokio::test]
 async fn a_group_of_2000_members_is_described_in_short_lines() {
     let builder = Broker::in_memory()
         .set("group.consumer.max.session.timeout.ms", "3600000")

@@ -26,6 +26,8 @@ pub(super) struct PartitionLag<'a> {
     /// The committed offset, or the start offset of a share group.
     pub(super) offset: Option<i64>,
     pub(super) lag: i64,
+    /// Whether this is a share group that reads uncommitted records. Other groups do not declare their isolation.
+    ignores_transactions: bool,
 }
 
 /// The lag of a group in a topic.
@@ -58,7 +60,11 @@ impl PartitionLag<'_> {
     /// it does not wait for transactions.
     pub(super) fn held_back(&self) -> i64 {
         let stable = self.log.last_stable().0;
-        if self.offset > Some(stable) { 0 } else { self.lag.min(self.log.high_watermark().0 - stable) }
+        if self.ignores_transactions || self.offset > Some(stable) {
+            0
+        } else {
+            self.lag.min(self.log.high_watermark().0 - stable)
+        }
     }
 }
 
@@ -91,6 +97,8 @@ pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, Hos
 /// The partitions of the topics that a group reads, by topic name and number.
 pub(super) fn of_group<'a>(shard: &'a Shard, group_id: &str) -> Vec<PartitionLag<'a>> {
     let share = shard.groups().share(group_id);
+    let ignores_transactions =
+        share.is_some() && !shard.catalog().group_config(group_id).share().is_read_committed;
     let position = |at: TopicPartition, log: &Partition| {
         if let Some(group) = share {
             let state = group.partitions().get(&at);
@@ -109,7 +117,7 @@ pub(super) fn of_group<'a>(shard: &'a Shard, group_id: &str) -> Vec<PartitionLag
         for (partition, log) in partitions(shard, topic) {
             let at = TopicPartition { topic: topic.id, partition };
             let (offset, lag) = position(at, log);
-            lags.push(PartitionLag { topic: &topic.name, at, log, offset, lag });
+            lags.push(PartitionLag { topic: &topic.name, at, log, offset, lag, ignores_transactions });
         }
     }
     lags

@@ -22,6 +22,8 @@ pub(super) struct PartitionLag {
     pub(super) offset: Option<i64>,
     pub(super) end: Option<i64>,
     pub(super) lag: Option<i64>,
+    /// The offsets that were deleted before the group read them. Kafka's tool counts them as lag.
+    pub(super) deleted: Option<i64>,
     /// The part of the lag that is after the start of an open transaction.
     pub(super) held_back: Option<i64>,
     /// The age of the first unread record.
@@ -39,9 +41,19 @@ struct PartitionBounds {
 }
 
 impl PartitionBounds {
-    /// The offsets from `offset` on that a read_committed consumer cannot read yet.
+    /// The offsets from `offset` on that still exist.
+    fn lag(self, offset: Option<i64>) -> i64 {
+        (self.end - offset.unwrap_or(0).max(self.earliest)).max(0)
+    }
+
+    fn deleted(self, offset: Option<i64>) -> i64 {
+        offset.map_or(0, |offset| self.earliest - offset.clamp(0, self.earliest.max(0)))
+    }
+
+    /// The part of the lag that a read_committed consumer cannot read yet. A group that has read past the last stable
+    /// offset does not wait for transactions.
     fn held_back(self, offset: Option<i64>) -> i64 {
-        (self.end - self.stable.max(offset.unwrap_or(self.earliest))).max(0)
+        if offset > Some(self.stable) { 0 } else { self.lag(Some(self.stable)) }
     }
 }
 
@@ -115,10 +127,11 @@ pub(super) async fn of_group(
     let mut lags = Vec::new();
     for ((topic, partition), row) in rows {
         let bounds = ends.get(client, &topic, partition).await?;
-        let lag = bounds.map(|bounds| (bounds.end - row.offset.unwrap_or(bounds.earliest)).max(0));
+        let lag = bounds.map(|bounds| bounds.lag(row.offset));
+        let deleted = bounds.map(|bounds| bounds.deleted(row.offset));
         let held_back = bounds.map(|bounds| bounds.held_back(row.offset));
         let end = bounds.map(|bounds| bounds.end);
-        lags.push(PartitionLag { topic, partition, end, lag, held_back, ..row });
+        lags.push(PartitionLag { topic, partition, end, lag, deleted, held_back, ..row });
     }
     Ok(lags)
 }
@@ -175,6 +188,7 @@ pub(super) fn objects(lags: &[PartitionLag], is_share: bool) -> Vec<Value> {
             "committed": row.offset,
             "end": row.end,
             "lag": row.lag,
+            "deleted": row.deleted,
             "held_back": row.held_back,
             "lag_seconds": row.lag_seconds,
             "member": row.member,
@@ -195,6 +209,7 @@ pub(super) fn print(lags: &[PartitionLag], is_share: bool, json: bool, out: &mut
             "lag",
             "lag_seconds",
             "held_back",
+            "deleted",
             "member",
             "metadata",
         ],
@@ -202,7 +217,7 @@ pub(super) fn print(lags: &[PartitionLag], is_share: bool, json: bool, out: &mut
     print_objects(columns, &objects(lags, is_share), json, out)
 }
 
-/// A table has the columns `held_back` and `lag_seconds` only if they show something of note.
+/// A table has the columns `held_back`, `deleted` and `lag_seconds` only if they show something of note.
 pub(super) fn print_objects(
     columns: &[&str],
     objects: &[Value],
@@ -211,7 +226,7 @@ pub(super) fn print_objects(
 ) -> Result<(), Failure> {
     let reaches = |name: &str, least| objects.iter().any(|object| object[name].as_i64() >= Some(least));
     let is_shown = |name: &&str| match *name {
-        "held_back" => reaches(name, 1),
+        "held_back" | "deleted" => reaches(name, 1),
         "lag_seconds" => reaches(name, NOTABLE_LAG_SECONDS),
         _ => true,
     };
