@@ -6,7 +6,6 @@ mod amazon;
 mod azure;
 mod checksums;
 mod credentials;
-mod dates;
 mod errors;
 mod executor;
 mod google;

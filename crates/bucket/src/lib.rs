@@ -10,6 +10,8 @@ mod client;
 mod clock;
 #[cfg(feature = "s3")]
 mod cloud;
+#[cfg(any(test, feature = "s3", feature = "test-doubles"))]
+mod dates;
 #[cfg(feature = "s3")]
 mod hedging;
 mod listing;

@@ -1,13 +1,15 @@
 //! A bucket in memory with a virtual clock, for tests and simulation. Its faults follow from a seed: requests fail,
 //! responses are lost, writes arrive twice or after later requests, ranges are cut short, and listings are unsorted.
-//! On request, every listing begins with an empty page.
+//! On request, listings begin with an empty page, responses have wrong dates, and objects cannot be deleted.
 
 use crate::bucket::{Bucket, Creation, Object, Page, Properties, Undeleted, Upload};
 use crate::client::Client;
 use crate::clock::Clock;
+use crate::dates::Dates;
 use bytes::Bytes;
 use ottla_sync::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io;
 use std::ops::{Bound, Range};
 use std::sync::Arc;
@@ -23,6 +25,15 @@ pub struct MemoryBucket {
     store: Arc<Mutex<Store>>,
     remaining_requests: Arc<AtomicI64>,
     delay: Arc<dyn Fn(&str) + Send + Sync>,
+    gateways: Option<Arc<Gateways>>,
+}
+
+/// Gateways in front of the store, one of which has a wrong clock, as one process sees them.
+struct Gateways {
+    wrong_date: SystemTime,
+    process_clock: Arc<dyn Clock>,
+    /// Their steady time is always zero, because the store's date does not advance.
+    dates: Mutex<Dates>,
 }
 
 /// A defect for which the probe must reject a store.
@@ -51,6 +62,8 @@ struct Store {
     flaw: Option<Flaw>,
     /// The keys that cannot be deleted.
     held: Vec<String>,
+    held_per_mille: u64,
+    seed: u64,
     sends_empty_pages: bool,
     date: Option<SystemTime>,
     now: Duration,
@@ -60,6 +73,12 @@ struct Store {
 impl Store {
     fn has_fault(&mut self) -> bool {
         self.random.u64(..1000) < self.faults_per_mille
+    }
+
+    fn is_held(&self, key: &str) -> bool {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((self.seed, key));
+        self.held.iter().any(|held| held == key)
+            || (hash % 1000 < self.held_per_mille && self.objects.contains_key(key))
     }
 
     fn create(&mut self, key: String, bytes: Bytes) -> Creation {
@@ -81,6 +100,8 @@ impl MemoryBucket {
             faults_per_mille: 0,
             flaw: None,
             held: Vec::new(),
+            held_per_mille: 0,
+            seed,
             sends_empty_pages: false,
             date: None,
             now: Duration::ZERO,
@@ -90,6 +111,7 @@ impl MemoryBucket {
             store: Arc::new(Mutex::new(store)),
             remaining_requests: Arc::new(i64::MAX.into()),
             delay: Arc::new(|_| {}),
+            gateways: None,
         }
     }
 
@@ -99,7 +121,15 @@ impl MemoryBucket {
             store: Arc::clone(&self.store),
             remaining_requests: Arc::new(i64::MAX.into()),
             delay: Arc::new(delay),
+            gateways: None,
         }
+    }
+
+    /// The same connection, on which a third of the responses have `wrong_date` instead of the store's date.
+    #[must_use]
+    pub fn with_wrong_dates(&self, wrong_date: SystemTime, process_clock: Arc<dyn Clock>) -> MemoryBucket {
+        let gateways = Gateways { wrong_date, process_clock, dates: Mutex::default() };
+        MemoryBucket { gateways: Some(Arc::new(gateways)), ..self.clone() }
     }
 
     /// A client with the virtual clock and without threads.
@@ -120,6 +150,16 @@ impl MemoryBucket {
     /// Refuses to delete these keys, as if they had a legal hold.
     pub fn set_held(&self, keys: Vec<String>) {
         self.store().held = keys;
+    }
+
+    /// Refuses to delete this share of all objects. The seed decides which ones.
+    pub fn set_held_share(&self, per_mille: u64) {
+        self.store().held_per_mille = per_mille;
+    }
+
+    /// Whether the store refuses to delete this object.
+    pub fn is_held(&self, key: &str) -> bool {
+        self.store().is_held(key)
     }
 
     /// Makes every listing begin with an empty page, as Azure's may.
@@ -182,6 +222,10 @@ impl MemoryBucket {
             store.create(key, bytes);
         }
         let response = effect(&mut store);
+        if let Some((gateways, date)) = self.gateways.as_ref().zip(store.date) {
+            let date = if store.random.u8(..3) == 0 { gateways.wrong_date } else { date };
+            gateways.dates.lock().add(date, Duration::ZERO, gateways.process_clock.wall());
+        }
         let is_lost = store.has_fault() || !self.is_connected();
         drop(store);
         (self.delay)(key);
@@ -243,8 +287,7 @@ impl Bucket for MemoryBucket {
 
     fn delete_each(&self, keys: &[String]) -> io::Result<Option<Undeleted>> {
         self.request("delete", "", |store| {
-            let (held, others): (Vec<_>, Vec<_>) =
-                keys.iter().cloned().partition(|key| store.held.contains(key));
+            let (held, others): (Vec<_>, Vec<_>) = keys.iter().cloned().partition(|key| store.is_held(key));
             for key in others.iter().filter(|_| store.flaw != Some(Flaw::IgnoresDeletes)) {
                 store.objects.remove(key);
             }
@@ -255,8 +298,12 @@ impl Bucket for MemoryBucket {
 
     fn properties(&self) -> Properties {
         let store = self.store();
+        let date = match &self.gateways {
+            Some(gateways) => gateways.dates.lock().current(Duration::ZERO, gateways.process_clock.wall()),
+            None => store.date,
+        };
         Properties {
-            date: (store.flaw == Some(Flaw::WrongClock)).then_some(SystemTime::UNIX_EPOCH).or(store.date),
+            date: (store.flaw == Some(Flaw::WrongClock)).then_some(SystemTime::UNIX_EPOCH).or(date),
             expires_objects: store.flaw == Some(Flaw::ExpiresObjects),
             requests: store.requests.clone(),
             ..Properties::default()

@@ -9,6 +9,17 @@ use ottla_store::{BucketOptions, Location, Medium, MemoryMedium, OpenError, Rest
 use ottla_types::Millis;
 use std::sync::Arc;
 
+/// An empty bucket. Depending on the seed, it sends empty pages, and never deletes some objects of every kind.
+pub(crate) fn create(seed: u64) -> MemoryBucket {
+    let bucket = MemoryBucket::new(seed);
+    let mut random = Random::new(!seed);
+    if random.per_mille(300) {
+        bucket.send_empty_pages();
+    }
+    bucket.set_held_share(random.pick(&[0, 0, 0, 0, 20, 300]));
+    bucket
+}
+
 /// Gives the next process a connection of its own, and returns where its log is.
 pub(crate) fn connect(
     bucket: &mut MemoryBucket,

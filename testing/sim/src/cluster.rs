@@ -43,7 +43,7 @@ struct Cluster {
 
 pub(crate) fn run(seed: u64) -> Report {
     let mut random = Random::new(seed);
-    let bucket = MemoryBucket::new(seed);
+    let bucket = crate::bucket::create(seed);
     bucket.set_faults(random.pick(&[0, 10, 50]));
     let schedule = Schedule::new(bucket.clone(), random.within(3..6), random);
     let window = history_of(seed).unwrap_or_default();
@@ -149,17 +149,21 @@ impl Cluster {
         let mut node = self.start(u64::MAX)?;
         // A job may release an object in any round, and the sweep follows some rounds later.
         for round in 0..END_ROUNDS.end {
-            if round >= END_ROUNDS.start && self.orphans(&node)?.is_empty() {
+            if round >= END_ROUNDS.start && self.deletable_orphans(&node)?.is_empty() {
                 break;
             }
             self.bucket.sleep(ms(3000));
             node = node.work(self).ok_or(OpenError::Refused("the last node has ended"))?;
         }
-        let orphans = self.orphans(&node)?;
+        let orphans = self.deletable_orphans(&node)?;
         hold(&self.history).findings.extend(orphans.into_iter().map(|key| format!("orphan: {key}")));
         node::read_everything(self, &node.driven);
         node::read_everything(self, &self.restore()?);
         Ok(())
+    }
+
+    fn deletable_orphans(&self, node: &Node) -> Result<Vec<String>, OpenError> {
+        Ok(self.orphans(node)?.into_iter().filter(|key| !self.bucket.is_held(key)).collect())
     }
 
     /// The keys of the data objects that the leader's state does not refer to.

@@ -82,7 +82,7 @@ impl Machine {
         let medium = FaultMedium::new(random.next());
         let wall = Wall { base: EPOCH, since: Instant::now() };
         Machine {
-            bucket: world.plan.has_bucket().then(|| MemoryBucket::new(world.plan.seed)),
+            bucket: world.plan.has_bucket().then(|| crate::bucket::create(world.plan.seed)),
             past: history_of(world.plan.seed).map(|window| Past::new(window, world.plan.seed)),
             world,
             random,

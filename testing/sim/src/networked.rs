@@ -2,7 +2,8 @@
 //! node. The nodes run the product's connections, dispatch, sessions, read indexes, forwarding and uploads, over
 //! streams in memory. Only TLS, and the jobs that a leader gives to replicas, do not run.
 //!
-//! Nodes are killed, stopped, frozen and slowed down, lose the stores or each other, and have their clocks set.
+//! Nodes are killed, stopped, frozen and slowed down, lose the stores or each other, and have their clocks set. In some
+//! runs, the bucket sends wrong dates or empty pages, or refuses to delete objects.
 //! `ottla_checker` judges the history, and [`progress`] checks that the healthy nodes serve while a fault lasts.
 
 mod clock;
@@ -21,7 +22,7 @@ use crate::{Report, create_topics, reader, registrar, report, work};
 use events::Cluster;
 use node::{Ailments, Node};
 use ottla_broker::NodeHealth;
-use ottla_bucket::{MemoryBucket, MemoryDatabase};
+use ottla_bucket::MemoryDatabase;
 use progress::Probes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -34,7 +35,7 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     // No machine of a single broker takes orders here.
     let world = Arc::new(World::new(Plan::of(seed), text, unbounded_channel().0));
     let Some((network, plan)) = world.network.clone().zip(world.plan.cluster) else { return report(&world) };
-    let bucket = MemoryBucket::new(seed);
+    let bucket = crate::bucket::create(seed);
     bucket.set_date(clock::store_date());
     let time = Arc::new(clock::BucketTime::start());
     let database = Plan::of(seed).has_wal().then(|| MemoryDatabase::new(seed));

@@ -43,7 +43,7 @@ struct Node {
 
 pub(crate) fn run(seed: u64) -> Report {
     let mut random = Random::new(seed);
-    let bucket = MemoryBucket::new(seed);
+    let bucket = crate::bucket::create(seed);
     bucket.set_faults(random.pick(&[0, 20, 100]));
     let schedule = Schedule::new(bucket.clone(), 3, random);
     let cluster = Arc::new(Cluster { bucket, schedule, history: Mutex::default() });
@@ -189,7 +189,7 @@ impl Cluster {
             let is_needed = key == "identity"
                 || bytes.starts_with(b"OTSEAL")
                 || run.is_some_and(|run| node.state.contains(&run));
-            if earlier.contains_key(&key) && !is_needed {
+            if earlier.contains_key(&key) && !is_needed && !self.bucket.is_held(&key) {
                 self.find(format!("orphan: {key}"));
             }
         }

@@ -3,10 +3,10 @@
 //! condition on the completion of a multipart upload, and hedging of the request for a session.
 
 use super::checksums::{self, SharedKey};
-use super::dates::Dates;
 use super::settings::Network;
 use crate::bucket::Properties;
 use crate::clock::{Clock, SystemClock};
+use crate::dates::Dates;
 use crate::hedging::Hedging;
 use crate::service::Service;
 use futures_util::FutureExt;

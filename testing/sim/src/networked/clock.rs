@@ -11,6 +11,16 @@ pub(super) fn store_date() -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000)
 }
 
+/// The date of the store's gateway with a wrong clock, in the runs that have one.
+pub(super) fn wrong_date(seed: u64) -> Option<SystemTime> {
+    let error = Duration::from_secs(60);
+    match seed % 5 {
+        0 => Some(store_date() + error),
+        1 => Some(store_date() - error),
+        _ => None,
+    }
+}
+
 /// The milliseconds by which the wall clock of a node is ahead.
 pub(super) type ClockError = Arc<AtomicI64>;
 

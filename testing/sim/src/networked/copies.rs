@@ -22,8 +22,10 @@ pub(super) async fn check(
     let now = || Millis(1_700_000_000_000 + world.now() as i64);
     let run_process = async || {
         let connection = bucket.connect(|_| {});
-        let options =
-            BucketOptions::new(process_client(&connection, Some(copy), time, Default::default()), nonce);
+        let options = BucketOptions::new(
+            process_client(&connection, Some(copy), time, Default::default(), world.plan.seed),
+            nonce,
+        );
         let mut role = drive_on_bucket(options, world.plan.host(), &now)?;
         while let DrivenNode::Replica(replica) = role {
             sleep(ms(100)).await;

@@ -7,7 +7,7 @@
 //!     └──────────┴─────────────────── or killed or stopped ────────┘
 //! ```
 
-use super::clock::{BucketTime, ClockError, ProcessClock};
+use super::clock::{BucketTime, ClockError, ProcessClock, wrong_date};
 use crate::jobs::step_jobs;
 use crate::network::{Network, host_name};
 use crate::plan::ms;
@@ -67,6 +67,7 @@ pub(super) struct Ailments {
     /// See [`Order::CrashAsLeader`].
     requests_as_leader: Option<u32>,
     clock_error: ClockError,
+    has_clock_ever_jumped: bool,
 }
 
 /// How a process ends.
@@ -102,9 +103,13 @@ pub(super) fn process_client(
     database: Option<&MemoryDatabase>,
     time: &Arc<BucketTime>,
     clock_error: ClockError,
+    seed: u64,
 ) -> Client {
     let clock = Arc::new(ProcessClock::new(Arc::clone(time), connection.clone(), clock_error));
     let mut client = Client { clock, ..connection.client() };
+    if let Some(date) = wrong_date(seed) {
+        client.bucket = Arc::new(connection.with_wrong_dates(date, Arc::clone(&client.clock)));
+    }
     if let Some(database) = database {
         let wal = database.connect(connection);
         client.bucket = Arc::new(SplitBucket { bucket: client.bucket, wal, folder: "log/" });
@@ -150,6 +155,7 @@ impl Node {
             self.database.as_ref(),
             &self.time,
             Arc::clone(&self.ailments.clock_error),
+            self.world.plan.seed,
         );
         let options = BucketOptions {
             cache_bytes: self.random.pick(&[0, 1 << 20]),
@@ -245,7 +251,10 @@ impl Node {
                 self.ailments.has_lost_stores = true;
                 self.bucket.disconnect_after(0);
             }
-            Some(Order::JumpClock(millis)) => self.ailments.clock_error.store(millis, Relaxed),
+            Some(Order::JumpClock(millis)) => {
+                self.ailments.has_clock_ever_jumped = true;
+                self.ailments.clock_error.store(millis, Relaxed);
+            }
             Some(Order::Recover) => {
                 self.ailments.is_slow = false;
                 self.ailments.requests_as_leader = None;
@@ -370,6 +379,11 @@ impl Node {
     }
 
     fn set_wall_clock(&self, leader: &mut DrivenHost) {
+        let blames_clock = self.health.fault().is_some_and(|fault| fault.kind == FaultKind::Clock);
+        if blames_clock && !self.ailments.has_clock_ever_jumped {
+            self.world
+                .find(format!("wrong clock: node {} blames its clock for a gateway's date", self.number));
+        }
         let now = self.now();
         leader.set_wall_offset(now, Millis(self.ailments.clock_error.load(Relaxed)));
         if leader.shard().wall(now) != now {

@@ -26,13 +26,13 @@ impl Sample {
 
 /// In both methods, `now` is this machine's steady clock, and `wall` is its wall clock.
 #[derive(Debug, Default)]
-pub(super) struct Dates {
+pub(crate) struct Dates {
     last: Option<Sample>,
     last_agreeing: Option<Sample>,
 }
 
 impl Dates {
-    pub(super) fn add(&mut self, date: SystemTime, now: Duration, wall: SystemTime) {
+    pub(crate) fn add(&mut self, date: SystemTime, now: Duration, wall: SystemTime) {
         let sample = Sample { date, arrival: now };
         self.last = Some(sample);
         if sample.agrees(now, wall) {
@@ -40,7 +40,7 @@ impl Dates {
         }
     }
 
-    pub(super) fn current(&self, now: Duration, wall: SystemTime) -> Option<SystemTime> {
+    pub(crate) fn current(&self, now: Duration, wall: SystemTime) -> Option<SystemTime> {
         // The agreement is checked again, so that a jump of the wall clock shows at once.
         let is_valid =
             |sample: &Sample| now < sample.arrival + AGREEMENT_LIFETIME && sample.agrees(now, wall);
