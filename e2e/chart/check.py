@@ -254,6 +254,10 @@ def check_optional_parts():
     azure = "mode=cluster,bucket.url=az://events,bucket.account=shop,serviceAccountName=ottla"
     for flags, words, is_expected in [
         (["--set", f"{cluster},wal.url=postgres://db/ottla,wal.passwordSecret=s"], "name: PGPASSWORD", True),
+        (["--set", cluster], "name: KAFKA_BROKER_RACK", True),
+        (["--set", rf"{cluster},config.broker\.rack=a"], "name: KAFKA_BROKER_RACK", False),
+        (["--set", cluster], "ottla.cluster.join.delay.ms=60000", True),
+        (["--set", rf"{cluster},config.ottla\.cluster\.join\.delay\.ms=0"], "ottla.cluster.join.delay.ms=0", True),
         (["--set", azure], "azure.workload.identity/use", True),
         (["--set", f"{azure},bucket.credentialsSecret=s"], "azure.workload.identity/use", False),
         (["--set", cluster, "--kube-version", "1.27.0"], "unhealthyPodEvictionPolicy: AlwaysAllow", True),

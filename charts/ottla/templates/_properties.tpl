@@ -10,6 +10,10 @@
 {{- $keys := dict "listeners" $listeners "listener.security.protocol.map" $protocols }}
 {{- if eq .Values.mode "cluster" }}
   {{- $_ := set $keys "ottla.cluster.settings.version" .Values.cluster.settingsVersion }}
+  {{- /* A replaced pod has a new address. The cluster's DNS and a JVM can each cache the old one for 30 s. */}}
+  {{- if not (hasKey .Values.config "ottla.cluster.join.delay.ms") }}
+    {{- $_ := set $keys "ottla.cluster.join.delay.ms" 60000 }}
+  {{- end }}
 {{- end }}
 {{- with .Values.tls }}
   {{- if and .enabled .keystoreKey }}

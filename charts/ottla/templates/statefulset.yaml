@@ -20,8 +20,7 @@ spec:
   replicas: {{ include "ottla.replicas" . }}
   podManagementPolicy: Parallel
   {{- if $isCluster }}
-  # In a rolling update, clients reach the restarted node before the next one stops. The cluster's DNS caches its old
-  # address for up to 30 s, and a JVM does so for another 30 s.
+  # In a rolling update, the restarted node gets its partitions (ottla.cluster.join.delay.ms) before the next one stops.
   minReadySeconds: 70
   {{- end }}
   selector:

@@ -13,6 +13,7 @@ mod objects;
 mod replica;
 mod reports;
 mod settings;
+mod stops;
 mod vetting;
 mod witness;
 mod witness_memory;
@@ -37,6 +38,7 @@ use ottla_store::LogReader;
 use ottla_types::record::{NodeAddress, SharedSettings};
 use std::io;
 use std::sync::Arc;
+use stops::StopAnnouncer;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -67,6 +69,8 @@ pub struct Membership {
     health: NodeHealth,
     /// The leader accepts other nodes once it has a context.
     listener: Option<NodeAcceptor>,
+    /// Only the leader's has replicas to tell.
+    announcer: Arc<StopAnnouncer>,
     /// Tasks that finish on their own after `stop`.
     tasks: JoinSet<()>,
     /// Tasks that run until they are dropped.
@@ -130,6 +134,26 @@ impl Membership {
         }
     }
 
+    /// Moves this node's partitions to the other nodes. Returns false if no node can take them, or if the leader is
+    /// unreachable or of an older version.
+    pub(crate) async fn give_up_partitions(&self, host: &Host) -> bool {
+        match self.role.leader_route() {
+            None => self.announcer.announce_stop(host, self.node_id).await,
+            Some(route) => {
+                if let Err(error) = stops::report_stop(host, route, self.node_id).await {
+                    tracing::info!(%error, "stopping without a warning to clients");
+                    return false;
+                }
+            }
+        }
+        host.settings().shares.excluded().contains(&self.node_id)
+    }
+
+    /// On the leader: waits until the replicas hold back their clients' writes.
+    pub(crate) async fn prepare_handover(&self) {
+        self.announcer.announce_handover().await;
+    }
+
     /// A replica ends its session, so that the leader removes it from Metadata. A leader finishes sending its responses
     /// to forwarded requests.
     pub(crate) async fn leave(mut self) {
@@ -164,8 +188,19 @@ impl Entrant {
         }
         let reading = Arc::clone(&monitor);
         endless_tasks.spawn(async move { match notices::read_notices(&reading).await {} });
-        let listener = Some(NodeAcceptor { socket, monitor, settings: shared });
-        Ok(Membership { node_id, role: Role::Leader(uploads), health, listener, tasks, endless_tasks, stop })
+        let announcer = Arc::default();
+        let listener =
+            Some(NodeAcceptor { socket, monitor, settings: shared, announcer: Arc::clone(&announcer) });
+        Ok(Membership {
+            node_id,
+            role: Role::Leader(uploads),
+            health,
+            listener,
+            announcer,
+            tasks,
+            endless_tasks,
+            stop,
+        })
     }
 
     async fn join_as_replica(self) -> io::Result<Membership> {
@@ -202,7 +237,16 @@ impl Entrant {
         let admission = admission.ok_or_else(|| io::Error::other(HostError::Gone))?;
         let node_id = admission.map_err(|misfit| io::Error::new(io::ErrorKind::InvalidInput, misfit))?;
         let stop = watch::Sender::new(false);
-        Ok(Membership { node_id, role, health, listener: None, tasks: JoinSet::new(), endless_tasks, stop })
+        Ok(Membership {
+            node_id,
+            role,
+            health,
+            listener: None,
+            announcer: Arc::default(),
+            tasks: JoinSet::new(),
+            endless_tasks,
+            stop,
+        })
     }
 }
 

@@ -27,6 +27,7 @@ mod live_tokens;
 mod lock;
 mod machine;
 mod mailbox;
+mod node_shares;
 mod outbox;
 mod past_state;
 mod protections;

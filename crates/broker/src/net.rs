@@ -121,6 +121,11 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         false
     }
 
+    /// Whether this request must not begin yet, because a takeover is about to interrupt it.
+    fn is_held(&self, _frame: &[u8]) -> bool {
+        false
+    }
+
     /// The sizes of frames that a new connection may receive.
     fn frame_bounds(&self) -> FrameBounds {
         FrameBounds::of_requests()

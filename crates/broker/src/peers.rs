@@ -13,4 +13,5 @@ mod spreading;
 pub(crate) mod upload_policy;
 pub(crate) mod uploads;
 pub(crate) mod window;
+pub(crate) mod write_hold;
 pub(crate) mod zone_traffic;

@@ -18,10 +18,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// How often the key, certificate and user files are checked for changes (S-42, S-123).
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
+/// How long clients get to leave a node that is about to stop. A whole stop should fit into Docker's ten seconds.
+const DRAIN_TIME: Duration = Duration::from_secs(4);
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A broker that serves TCP listeners. Dropping it closes all connections immediately, whereas [`Server::stop`] sends
 /// pending responses first.
@@ -154,9 +157,33 @@ impl Server {
         }
     }
 
+    /// Sends the clients of a cluster node to the other nodes, which takes a few seconds if it has any. Call this
+    /// before [`Server::stop`].
+    pub async fn drain(&self) {
+        let Context { host, open_connections, .. } = &*self.context;
+        let Some(membership) = self.membership.as_ref().filter(|_| open_connections.has_client_to_warn())
+        else {
+            return;
+        };
+        if !membership.give_up_partitions(host).await {
+            return;
+        }
+        tracing::info!("sending clients to the other nodes");
+        host.settings().begin_draining();
+        // A host that is gone has no readers.
+        let _ = host.peek(|_, _, watchers| watchers.wake_all()).await;
+        let end = Instant::now() + DRAIN_TIME;
+        while Instant::now() < end && open_connections.has_client_to_warn() {
+            sleep(DRAIN_POLL_INTERVAL).await;
+        }
+    }
+
     /// Stops accepting and reading, gives responses under way [`crate::Limits::stop_grace`], then closes all
     /// connections.
     pub async fn stop(mut self) {
+        if let Some(membership) = &self.membership {
+            membership.prepare_handover().await;
+        }
         if let Some(background) = self.background.take() {
             background.abort();
             let _ = background.await;

@@ -69,6 +69,7 @@ pub(crate) struct Session {
     informed_at: Arc<Mutex<Instant>>,
     pub(crate) redirects: Arc<Mutex<Redirects>>,
     pub(crate) fetch_turn: Arc<Mutex<Turn>>,
+    needs_warning: Arc<AtomicBool>,
 }
 
 /// What the Produce requests of one connection share. They overlap, and outlive the connection.
@@ -110,6 +111,7 @@ impl Session {
             last_commit: Arc::default(),
             redirects: Arc::new(Mutex::new(Redirects::new(Instant::now()))),
             fetch_turn: Arc::default(),
+            needs_warning: Arc::default(),
             informed_at: Arc::new(Mutex::new(Instant::now())),
         }
     }
@@ -285,6 +287,11 @@ impl Session {
     /// Whether the connection has ended.
     pub(crate) fn is_closed(&self) -> bool {
         self.produces.is_closed.load(Ordering::Relaxed)
+    }
+
+    /// Notes that the node should send this client elsewhere before it stops.
+    pub(crate) fn warn_before_stop(&self) {
+        self.needs_warning.store(true, Ordering::Relaxed);
     }
 
     /// Notes the client library.

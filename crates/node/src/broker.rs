@@ -164,12 +164,15 @@ impl Broker {
         Broker::serve(config, environment, faults, start)
     }
 
-    /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log. The leader
-    /// of a cluster with other live nodes then redirects its clients for two seconds.
+    /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.
+    ///
+    /// If its cluster has other live nodes, it first gives its clients four seconds to move to them. The leader also
+    /// redirects its clients for two seconds at the end.
     ///
     /// # Errors
     /// The log had failed.
     pub fn stop(mut self) -> Result<(), BrokerFailure> {
+        self.node.drain();
         let has_next_role = self.node.has_next_role();
         let Sockets { kafka, http, internal } = self.sockets;
         drop((http, internal));

@@ -200,6 +200,18 @@ impl Node {
         }
     }
 
+    /// Sends the node's clients to other nodes, unless its role ends first.
+    pub(crate) fn drain(&self) {
+        let Some(server) = &self.server else { return };
+        self.block_on(async {
+            tokio::select! {
+                biased;
+                _ = self.until_role_ends() => {}
+                () = server.drain() => {}
+            }
+        });
+    }
+
     /// Sends the in-flight responses, and then stops the node.
     pub(crate) fn stop(&mut self) {
         if let Some(server) = self.server.take() {

@@ -10,6 +10,7 @@ mod connections;
 mod console;
 mod data_objects;
 mod deleted_users;
+mod draining;
 mod early_acks;
 mod findings;
 mod flow;

@@ -3,6 +3,7 @@
 
 mod any_api;
 mod charge;
+mod draining;
 mod local;
 mod replica;
 mod resigned;
@@ -120,6 +121,9 @@ impl Call {
     /// header.
     fn begin(self, frame: Bytes, mut body: Reader) -> Result<ReplyFuture, DecodeError> {
         let request = (self.row.decode)(&mut body, self.version)?;
+        if let Some(refusal) = draining::refusal(&*request, &self) {
+            return Ok(draining::respond(refusal, self));
+        }
         Ok(match self.ctx.role {
             Role::Single | Role::Leader(_) => serve::begin(request, self),
             Role::Replica(_) => replica::begin(request, self, frame),
@@ -180,6 +184,12 @@ impl RequestHandler for Dispatch {
         self.context.is_replica()
             && replica::may_begin_again(frame)
             && !listed.session.login().is_some_and(|login| login.expects_raw_token())
+    }
+
+    fn is_held(&self, frame: &[u8]) -> bool {
+        self.context.role.leader_route().is_some_and(|route| {
+            !row(frame).is_some_and(ApiRow::survives_takeover) && route.hold.is_active(&route.nodes)
+        })
     }
 
     fn frame_bounds(&self) -> FrameBounds {

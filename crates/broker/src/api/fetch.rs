@@ -3,6 +3,7 @@
 //!
 //! [`crate::fetch::reading`] plans and reads; this file applies the fetch session and encodes the rows.
 
+mod draining;
 mod zones;
 
 use super::common::authorization::TopicChecks;
@@ -66,8 +67,9 @@ async fn respond(
         isolation: super::isolation(request.isolation_level),
     };
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-    let other_zone =
-        (!is_follower && zones::is_elsewhere(ctx, &request.rack_id)).then(|| request.rack_id.clone());
+    client.warn_before_stop();
+    let may_send_away = ctx.host.settings().is_draining() || zones::is_elsewhere(ctx, &request.rack_id);
+    let rack = (may_send_away && !is_follower).then(|| request.rack_id.clone());
     let cap_bytes = bounds.max_bytes.min(ctx.response_budget.most());
     let is_capped = cap_bytes < u64::try_from(request.max_bytes).unwrap_or(0);
     let FetchTargets { mut reads, session, is_refused } = match ctx.fetch_sessions.begin(request, version) {
@@ -89,8 +91,8 @@ async fn respond(
     let (mut rows, charge) = if reports_takeover(ctx, client, version) {
         let rows = vec![refused(ErrorCode::NOT_LEADER_OR_FOLLOWER); reads.len()];
         (rows, ctx.response_budget.charge(0).await)
-    } else if let Some(rack) = &other_zone {
-        Box::pin(access.read_for_zone(rack, &reads, bounds, max_wait)).await?
+    } else if let Some(rack) = &rack {
+        Box::pin(access.read_or_redirect(rack, &reads, bounds, max_wait)).await?
     } else {
         access.read(&reads, bounds, Instant::now() + max_wait).await?
     };
@@ -229,15 +231,19 @@ impl FetchAccess<'_> {
         Ok((rows.collect(), charge))
     }
 
-    /// As [`FetchAccess::read`], for a consumer in another zone. It does not wait if it can name a closer node.
-    async fn read_for_zone(
+    /// As [`FetchAccess::read`], for a consumer that another node should serve. It does not wait if it says so.
+    async fn read_or_redirect(
         &self,
         rack: &str,
         reads: &Arc<Vec<PartitionRead>>,
         bounds: ReadBounds,
         max_wait: Duration,
     ) -> Result<(Vec<PartitionData>, ResponseCharge), AnswerError> {
-        let routings = zones::route(self.ctx, self.session, rack, reads).await?;
+        let routings = if self.ctx.host.settings().is_draining() {
+            draining::route(self.ctx, self.session, rack, reads).await?
+        } else {
+            zones::route(self.ctx, self.session, rack, reads).await?
+        };
         let serves_all = routings.iter().all(|routing| *routing == Routing::Serve);
         let max_wait = if serves_all { max_wait } else { Duration::ZERO };
         let mark = |(read, routing): (&PartitionRead, &Routing)| PartitionRead {
@@ -246,7 +252,7 @@ impl FetchAccess<'_> {
         };
         let reads = Arc::new(reads.iter().zip(&routings).map(mark).collect());
         let (mut rows, charge) = self.read(&reads, bounds, Instant::now() + max_wait).await?;
-        zones::apply(self.ctx, &mut rows, &routings);
+        zones::apply(self.ctx, rack, &mut rows, &routings);
         Ok((rows, charge))
     }
 

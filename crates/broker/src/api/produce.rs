@@ -64,9 +64,7 @@ pub(crate) fn authorize(
         if request.acks == 0 {
             return Verdict::Closed("acks is 0 and the client is not authorized to use the transactional id");
         }
-        let topics = std::mem::take(&mut request.topic_data).into_iter();
-        let responses = topics.map(|topic| denied_topic(DeniedTopic::of(&topic), TRANSACTIONAL_ID_DENIED));
-        return Verdict::Refused(ProduceResponse { responses: responses.collect(), ..Default::default() });
+        return Verdict::Refused(refuse_all(request, ErrorCode(TRANSACTIONAL_ID_DENIED)));
     }
     let mut checks = TopicChecks::new(rights, Operation::Write);
     let denied = take_denied(&mut request.topic_data, |topic| checks.allows_ref(&topic.name, topic.topic_id));
@@ -74,6 +72,12 @@ pub(crate) fn authorize(
     Verdict::without(denied, |response: &mut ProduceResponse, denied| {
         response.responses.extend(denied.into_iter().map(|topic| denied_topic(topic, TOPIC_DENIED)));
     })
+}
+
+/// A response with the same error for every partition.
+pub(super) fn refuse_all(request: &ProduceRequest, code: ErrorCode) -> ProduceResponse {
+    let responses = request.topic_data.iter().map(|topic| denied_topic(DeniedTopic::of(topic), code.0));
+    ProduceResponse { responses: responses.collect(), ..Default::default() }
 }
 
 /// A topic that the client may not write to, without its data.

@@ -5,6 +5,7 @@ mod read_index;
 mod sessions;
 
 use super::monitor::Monitor;
+use super::stops::StopAnnouncer;
 use super::witness::{WitnessPost, respond_to_recall};
 use super::{jobs, objects, reports, vetting};
 use crate::context::{Context, findings};
@@ -37,6 +38,7 @@ pub(super) struct NodeAcceptor {
     pub(super) monitor: Arc<Monitor>,
     /// The leader's shared settings.
     pub(super) settings: SharedSettings,
+    pub(super) announcer: Arc<StopAnnouncer>,
 }
 
 struct Leader {
@@ -47,6 +49,7 @@ struct Leader {
     /// this lock, or while its address is in the set, so that their order matches the changes to the set.
     sessions: Mutex<BTreeSet<NodeAddress>>,
     witness: WitnessPost,
+    announcer: Arc<StopAnnouncer>,
     refusals: LogLimit,
     /// Holds a sender, because dropping the last one would wake the connections in random order and make simulations
     /// nondeterministic.
@@ -55,7 +58,7 @@ struct Leader {
 
 /// Serves other nodes until `stop` is true, and then waits for their connections to end.
 pub(super) async fn accept_nodes(
-    NodeAcceptor { mut socket, monitor, settings }: NodeAcceptor,
+    NodeAcceptor { mut socket, monitor, settings, announcer }: NodeAcceptor,
     context: Arc<Context>,
     stop: watch::Sender<bool>,
 ) {
@@ -66,6 +69,7 @@ pub(super) async fn accept_nodes(
         settings,
         sessions,
         witness: WitnessPost::default(),
+        announcer,
         refusals: LogLimit::default(),
         stop,
     });
@@ -135,7 +139,7 @@ impl Leader {
                 self.until_stop(self.serve_fetches(stream, request, IDLE_TIMEOUT)).await.map(ended)
             }
             Ok(Service::Private(service)) => {
-                self.until_stop(self.serve_private(service, stream, request)).await
+                self.until_stop(self.serve_private(service, stream, request, number)).await
             }
             Err(error) => Some(Err(error)),
         };
@@ -148,6 +152,7 @@ impl Leader {
         service: PrivateService,
         stream: PeerStream,
         request: PeerRequest,
+        number: u64,
     ) -> io::Result<()> {
         let host = &self.context.host;
         match service {
@@ -158,6 +163,7 @@ impl Leader {
             PrivateService::Registry => Registry::new(&self.context).serve_replica(stream, request).await,
             PrivateService::Findings => findings::serve_replica(host, stream, request).await,
             PrivateService::Health => reports::respond(&self.monitor, stream, request).await,
+            PrivateService::Stops => ended(self.announcer.serve(host, stream, request, number).await),
             PrivateService::Vetting => vetting::respond(&self.monitor, stream, request).await,
         }
     }

@@ -10,7 +10,7 @@
 use super::health::Event;
 use super::jobs::Worker;
 use super::monitor::Monitor;
-use super::{objects, settings, vetting, witness};
+use super::{objects, settings, stops, vetting, witness};
 use crate::api::LEVEL_FEATURE;
 use crate::host::Replica;
 use crate::observe::node_health::{FaultKind, NodeFault};
@@ -121,6 +121,7 @@ impl Session<'_> {
             result = ask_for_read_indexes(replica, monitor, indexes) => result,
             never = repeat(worker, DATA_OBJECTS_LEVEL, || objects::keep_numbers(route, leader)) => match never {},
             never = repeat(worker, DATA_OBJECTS_LEVEL, || worker.take_jobs(key, leader)) => match never {},
+            never = repeat(worker, FIRST_LEVEL, || stops::follow(&worker.host, route, leader)) => match never {},
             never = repeat(worker, WITNESS_LEVEL, || witness::volunteer(monitor, leader, id)) => match never {},
         }
     }

@@ -104,13 +104,18 @@ impl Context {
         if !self.role.is_in_cluster() {
             return self.single_broker(session.advertised());
         }
-        Brokers::of(&self.host.settings().placed_nodes(), session.listener_name(), &session.client_id)
+        self.cluster_brokers(session.listener_name(), &session.client_id)
+    }
+
+    fn cluster_brokers(&self, listener: &str, client_id: &str) -> Brokers {
+        let settings = self.host.settings();
+        Brokers::of(&settings.placed_nodes(), &settings.shares.excluded(), listener, client_id)
     }
 
     /// The placement of partitions at the first listener.
     pub fn placement(&self) -> Placement {
         Placement(match self.listeners.first().filter(|_| self.role.is_in_cluster()) {
-            Some(listener) => Brokers::of(&self.host.settings().placed_nodes(), listener.name(), ""),
+            Some(listener) => self.cluster_brokers(listener.name(), ""),
             None => self.single_broker(self.advertised()),
         })
     }

@@ -46,6 +46,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout};
 
+/// The longest wait for records on a node that is about to stop. A consumer can only move between two requests.
+const DRAINING_WAIT: Duration = Duration::from_millis(200);
 /// Operators set log levels by this name, so it does not follow the path of the module.
 const LOGGER: &str = "ottla_broker::reading";
 /// How long a read waits for the response budget. After that it returns no records, so that requests do not accumulate
@@ -120,7 +122,7 @@ impl RecordReader<'_> {
         &self,
         reads: &Arc<Vec<PartitionRead>>,
         bounds: ReadBounds,
-        deadline: Instant,
+        mut deadline: Instant,
     ) -> Result<(Vec<ReadResult>, ResponseCharge), HostError> {
         let mut waited_for = None;
         loop {
@@ -160,6 +162,9 @@ impl RecordReader<'_> {
                     }
                 }
             };
+            if self.host.settings().is_draining() {
+                deadline = deadline.min(Instant::now() + DRAINING_WAIT);
+            }
             wait(&watch, deadline).await;
         }
     }

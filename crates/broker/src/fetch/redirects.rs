@@ -24,6 +24,19 @@ const PATIENCE: Duration = Duration::from_secs(3);
 const MAX_ATTEMPTS: u32 = 16;
 /// How long it is served before the next attempt, and how long a redirect is remembered.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
+/// A node that is about to stop serves a consumer for this long after each attempt to send it away.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(700);
+
+/// What a node that is about to stop does with a Fetch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DrainStep {
+    /// It sends an error, which makes the client refresh its metadata. It does so only once, because
+    /// @platformatic/kafka retries on the same node if the partitions have moved to several others.
+    Warn,
+    /// It names another node. franz-go and KafkaJS leave a preferred replica for no other reason.
+    Redirect,
+    Serve,
+}
 
 /// What the response says about one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +67,8 @@ pub(crate) struct Redirects {
     last_progress: Instant,
     /// The responses with redirects since then.
     attempts: u32,
+    /// When a node that is about to stop last tried to send the consumer away.
+    last_drain: Option<Instant>,
 }
 
 impl Redirects {
@@ -65,7 +80,18 @@ impl Redirects {
             recent: BTreeMap::new(),
             last_progress: now,
             attempts: 0,
+            last_drain: None,
         }
+    }
+
+    pub(crate) fn drain(&mut self, now: Instant) -> DrainStep {
+        let step = match self.last_drain {
+            None => DrainStep::Warn,
+            Some(last) if now < last + DRAIN_INTERVAL => return DrainStep::Serve,
+            Some(_) => DrainStep::Redirect,
+        };
+        self.last_drain = Some(now);
+        step
     }
 
     /// If not, all partitions are served without a search for closer nodes.

@@ -11,6 +11,7 @@ pub(crate) use batch_rules::BatchRule;
 use super::doctor::Doctor;
 use super::former_leaders::FormerLeaders;
 use super::live_access::LiveAccess;
+use super::node_shares::NodeShares;
 use super::recent_changes::RecentChanges;
 use crate::observe::telemetry::Telemetry;
 use crate::quota::{ClientQuotas, ConnectionLimits};
@@ -24,9 +25,9 @@ use ottla_sync::Mutex;
 use ottla_types::Millis;
 use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node, TransactionRecord};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI16, AtomicI64, Ordering};
+use std::time::Duration;
 use tokio::sync::{Notify, watch};
-use tokio::time::Instant;
 use warnings::Warnings;
 
 /// Settings that connections read without a command.
@@ -45,8 +46,8 @@ pub(crate) struct LiveSettings {
     nodes: watch::Sender<Vec<Node>>,
     /// The live nodes, plus the absent nodes that still have a place.
     placed_nodes: Mutex<Arc<[Node]>>,
-    /// When a node last became live. The log does not say so, so this begins with the time of the replay.
-    pub(crate) last_join: Mutex<Instant>,
+    pub(crate) shares: NodeShares,
+    is_draining: AtomicBool,
     pub(crate) former_leaders: FormerLeaders,
     pub(crate) doctor: Doctor,
     pub(crate) early_acks: EarlyAcks,
@@ -61,6 +62,8 @@ pub(crate) struct LiveSettings {
 impl LiveSettings {
     /// The settings of a shard that was replayed.
     pub(super) fn new(shard: &Shard) -> LiveSettings {
+        let join_delay =
+            Duration::from_millis(shard.catalog().settings().cluster_join_delay.0.unsigned_abs());
         let settings = LiveSettings {
             threads: shard.catalog().settings().threads(),
             batch_rules: BatchRules::new(shard),
@@ -73,7 +76,8 @@ impl LiveSettings {
             telemetry: Telemetry::new(shard.catalog()),
             nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
             placed_nodes: Mutex::new(shard.nodes().placed().cloned().collect()),
-            last_join: Mutex::new(Instant::now()),
+            shares: NodeShares::new(shard.nodes().live().map(|node| node.id), join_delay),
+            is_draining: AtomicBool::new(false),
             former_leaders: FormerLeaders::default(),
             doctor: Doctor::default(),
             early_acks: EarlyAcks::new(shard),
@@ -91,6 +95,15 @@ impl LiveSettings {
             settings.warnings.keys_without_effect(topic.configs.keys().map(String::as_str));
         }
         settings
+    }
+
+    /// Whether this node is sending its clients elsewhere, because it is about to stop.
+    pub(crate) fn is_draining(&self) -> bool {
+        self.is_draining.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn begin_draining(&self) {
+        self.is_draining.store(true, Ordering::Relaxed);
     }
 
     /// Takes note of a record that was applied.
@@ -113,9 +126,7 @@ impl LiveSettings {
             self.level.store(shard.nodes().level(), Ordering::Relaxed);
             self.former_leaders.note_change(&self.nodes.borrow(), shard.nodes());
             // This comes first, so that no Fetch finds the new node without the time of its arrival.
-            if shard.nodes().live().any(|node| self.nodes.borrow().iter().all(|known| known.id != node.id)) {
-                *self.last_join.lock() = Instant::now();
-            }
+            self.shares.set_live(shard.nodes().live().map(|node| node.id));
             *self.placed_nodes.lock() = shard.nodes().placed().cloned().collect();
             self.nodes.send_replace(shard.nodes().live().cloned().collect());
         }

@@ -71,6 +71,11 @@ impl Watchers {
     /// Ends all waits: the broker stops.
     pub(crate) fn close(&mut self) {
         self.closed = true;
+        self.wake_all();
+    }
+
+    /// Makes every reader plan again.
+    pub(crate) fn wake_all(&mut self) {
         for (_, waiting) in self.waiting.drain() {
             waiting.notify();
         }

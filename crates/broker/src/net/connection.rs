@@ -9,27 +9,28 @@
 //!   (reads ahead up to READ_AHEAD)     (more than one request only if they may overlap)
 //! ```
 
+mod close_reason;
 mod suspension;
+
+pub(crate) use close_reason::CloseReason;
 
 use super::request_reader::{InboundRequest, NextRequest, ReadError, RequestReader};
 use super::reset::Reset;
-use super::response_writer::{ResponseWriter, WriteError};
+use super::response_writer::ResponseWriter;
 use super::takeover::Takeover;
 use super::{
     BeginError, ConnectionInfo, Overlap, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler,
 };
 use crate::Limits;
-use crate::host::HostError;
 use crate::observe::trace::{Arrival, Recording};
 use bytes::Bytes;
+use close_reason::OUT_OF_TIME;
 use std::collections::VecDeque;
 use std::future::poll_fn;
-use std::io::ErrorKind;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
-use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -42,58 +43,12 @@ const LEAVE_GRACE: Duration = Duration::from_secs(30);
 const UNCHARGED_BYTES: usize = 1 << 10;
 /// How often a muted connection checks whether it may resume.
 const UNMUTE_INTERVAL: Duration = Duration::from_millis(250);
+/// How often a connection checks whether a request that is held back may begin.
+const HOLD_INTERVAL: Duration = Duration::from_millis(50);
 /// The connection reads ahead while its queued requests total less than this.
 const READ_AHEAD: usize = 64 << 10;
 /// This many commits count as one request against [`Limits::max_pipelined`].
 const COMMITS_PER_PLACE: usize = 8;
-const OUT_OF_TIME: &str = "timed out with requests still pending";
-
-/// Why a connection ended.
-#[derive(Debug, Error)]
-pub(crate) enum CloseReason {
-    /// No error: the client left, was idle, or the broker stops.
-    #[error("{0}")]
-    Normal(&'static str),
-    #[error("{0}")]
-    Reading(#[from] ReadError),
-    #[error("{0}")]
-    Writing(#[from] WriteError),
-    /// The handler decided to close the connection.
-    #[error("{0}")]
-    Refused(String),
-    /// The node becomes the leader, and cannot keep the connection.
-    #[error("the node is taking over as leader")]
-    Takeover,
-}
-
-impl CloseReason {
-    /// Whether neither side made an error. Clients that disconnect without a shutdown are common.
-    pub(crate) fn is_ordinary(&self) -> bool {
-        match self {
-            CloseReason::Normal(_) | CloseReason::Takeover => true,
-            CloseReason::Reading(ReadError::Io(error)) | CloseReason::Writing(WriteError::Io(error)) => {
-                matches!(
-                    error.kind(),
-                    ErrorKind::BrokenPipe | ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted
-                )
-            }
-            CloseReason::Reading(_) | CloseReason::Writing(WriteError::Stalled { .. }) => false,
-            CloseReason::Refused(why) => why == super::LEADER_LOST,
-        }
-    }
-
-    /// Whether a request went unanswered only because this node or the leader stopped, so the client should retry it.
-    pub(super) fn is_interruption(&self) -> bool {
-        match self {
-            CloseReason::Normal(why) => *why == OUT_OF_TIME,
-            CloseReason::Takeover => true,
-            CloseReason::Refused(why) => {
-                why == super::LEADER_LOST || why.contains(&HostError::Gone.to_string())
-            }
-            CloseReason::Reading(_) | CloseReason::Writing(_) => false,
-        }
-    }
-}
 
 type ReadFuture<R> = Pin<Box<dyn Future<Output = (RequestReader<R>, Result<NextRequest, ReadError>)> + Send>>;
 
@@ -265,7 +220,12 @@ where
 
     /// Begins the requests at the head of the queue that may begin.
     async fn begin_requests(&mut self) -> Result<(), CloseReason> {
-        while !self.stopping && self.queue.front().is_some_and(|next| self.may_begin(&next.bytes)) {
+        while let Some(next) = self.queue.front().filter(|next| !self.stopping && self.may_begin(&next.bytes))
+        {
+            if self.handler.is_held(&next.bytes) && !matches!(self.read_state, ReadState::Ended) {
+                self.mute(HOLD_INTERVAL);
+                break;
+            }
             let Some(InboundRequest { bytes, mut charge, received }) = self.queue.pop_front() else { break };
             self.overlap = self.handler.overlap(&bytes);
             self.reset.note_request(&bytes);
@@ -389,9 +349,13 @@ where
     /// Notes for how long a reply mutes the connection, and returns the reply inside.
     fn unwrap_muted(&mut self, reply: Reply) -> Reply {
         let Reply::Muted(reply, span) = reply else { return reply };
+        self.mute(span);
+        *reply
+    }
+
+    fn mute(&mut self, span: Duration) {
         self.muted_until = self.muted_until.max(Some(Instant::now() + span));
         self.unmutes = self.handler.unmutes();
-        *reply
     }
 
     async fn send(&mut self, completed: Vec<CompletedRequest>) -> Result<(), CloseReason> {

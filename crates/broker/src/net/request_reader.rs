@@ -7,7 +7,7 @@ use crate::limits::{FrameBounds, SMALLEST_REQUEST};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, Instant};
@@ -67,6 +67,18 @@ fn unnotified_end(read: io::Result<usize>) -> io::Result<usize> {
     }
 }
 
+/// Abandons a read when the takeover begins. That loses nothing, because all bytes go into the reader's buffer.
+fn unless_begun(
+    takeover: &Takeover,
+    mut read: Pin<&mut impl Future<Output = Result<NextRequest, ReadError>>>,
+) -> impl Future<Output = Result<NextRequest, ReadError>> {
+    poll_fn(
+        move |cx| {
+            if takeover.has_begun() { Poll::Ready(Err(ReadError::Takeover)) } else { read.as_mut().poll(cx) }
+        },
+    )
+}
+
 /// A whole request, without its length prefix.
 #[derive(Debug)]
 pub(crate) struct InboundRequest {
@@ -114,7 +126,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         RequestReader { source, buffer, charge, paid: 0, busy: None, budget, limits, bounds, takeover }
     }
 
-    /// Once this takeover has begun, [`RequestReader::next`] returns the reader the next time that it is polled.
+    /// Once this takeover has begun, a read returns the reader the next time that it is polled.
     pub(super) fn interrupted_by(self, takeover: Takeover) -> RequestReader<R> {
         RequestReader { takeover, ..self }
     }
@@ -151,25 +163,16 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
     /// events.
     pub(crate) async fn next(mut self) -> (Self, Result<NextRequest, ReadError>) {
         let takeover = std::mem::take(&mut self.takeover);
-        let result = {
-            // The step is cancel-safe, because everything it reads goes into the buffer.
-            let mut step = pin!(self.first_step());
-            poll_fn(|cx| {
-                if takeover.has_begun() {
-                    Poll::Ready(Err(ReadError::Takeover))
-                } else {
-                    step.as_mut().poll(cx)
-                }
-            })
-            .await
-        };
+        let result = unless_begun(&takeover, pin!(self.first_step())).await;
         self.takeover = takeover;
         (self, result)
     }
 
     /// Reads the remainder of a large request.
     pub(crate) async fn rest(mut self) -> (Self, Result<NextRequest, ReadError>) {
-        let result = self.further_steps().await;
+        let takeover = std::mem::take(&mut self.takeover);
+        let result = unless_begun(&takeover, pin!(self.further_steps())).await;
+        self.takeover = takeover;
         (self, result)
     }
 
@@ -347,7 +350,6 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::pin::Pin;
     use std::task::{Context, Poll};
     use tokio::io::{AsyncWriteExt, ReadBuf};
 

@@ -15,6 +15,7 @@
 use super::network::{ClusterKey, PeerStream};
 use super::requests::{self, PeerRequest};
 use super::uploads::{ObjectInUse, Uploads};
+use super::write_hold::WriteHold;
 use crate::host::Host;
 use crate::net::{LEADER_LOST, Reply, ResponseBudget};
 use crate::observe::log_limit::LogLimit;
@@ -62,6 +63,7 @@ pub(crate) struct LeaderRoute {
     pub(crate) key: ClusterKey,
     pub(crate) nodes: requests::LiveNodes,
     pub(crate) uploads: Arc<Uploads>,
+    pub(crate) hold: WriteHold,
     /// Limits the warnings that the leader cannot be reached.
     pub(crate) warnings: LogLimit,
     host: Host,
@@ -79,6 +81,7 @@ impl LeaderRoute {
             key,
             nodes,
             uploads,
+            hold: WriteHold::default(),
             warnings: LogLimit::default(),
             host,
             dials: Semaphore::new(MAX_DIALS),

@@ -70,6 +70,8 @@ pub(crate) struct Brokers {
     pub(crate) controller_id: i32,
     /// The nodes that partitions are spread over, in the order of their places.
     members: Vec<Member>,
+    /// The ids of the live nodes that may be named for a partition, in ascending order.
+    usable: Vec<i32>,
 }
 
 impl Brokers {
@@ -77,28 +79,29 @@ impl Brokers {
         Brokers {
             controller_id: broker.id,
             members: vec![Member { place: 1, id: broker.id, is_live: true }],
+            usable: vec![broker.id],
             all: vec![broker],
         }
     }
 
-    /// `nodes` are in the order of their places.
-    pub(crate) fn of(nodes: &[Node], listener: &str, client_id: &str) -> Brokers {
+    /// `nodes` are in the order of their places. The `excluded` ones are listed, but get no partitions.
+    pub(crate) fn of(nodes: &[Node], excluded: &[i32], listener: &str, client_id: &str) -> Brokers {
         let live = || nodes.iter().filter(|node| node.is_live);
         let mut all: Vec<BrokerEndpoint> =
             live().filter_map(|node| BrokerEndpoint::of(node, listener)).collect();
         all.sort_by_key(|broker| broker.id);
-        let zone = zone_of(client_id).filter(|zone| all.iter().any(|one| one.rack.as_deref() == Some(zone)));
+        // A listener that is being rolled out may exist only on excluded nodes.
+        let has_others = all.iter().any(|one| !excluded.contains(&one.id));
+        let usable = || all.iter().filter(|one| !(has_others && excluded.contains(&one.id)));
+        let zone = zone_of(client_id).filter(|zone| usable().any(|one| one.rack.as_deref() == Some(zone)));
+        let usable: Vec<i32> = usable().map(|one| one.id).collect();
         let in_zone =
             nodes.iter().zip(1..).filter(|(node, _)| zone.is_none() || node.zone.as_deref() == zone);
         let members = in_zone
-            .map(|(node, place)| Member {
-                place,
-                id: node.id,
-                is_live: all.iter().any(|one| one.id == node.id),
-            })
+            .map(|(node, place)| Member { place, id: node.id, is_live: usable.contains(&node.id) })
             .collect();
         let controller_id = live().find(|node| node.internal.is_some()).map_or(-1, |leader| leader.id);
-        Brokers { all, controller_id, members }
+        Brokers { all, controller_id, members, usable }
     }
 
     /// The brokers of those `nodes` that are not live.
@@ -154,7 +157,7 @@ impl TopicPlacement<'_> {
     /// send nothing to other brokers.
     pub fn replicas(&self, partition: i32) -> Numbers<i32> {
         let leader = self.leader(partition);
-        let live = self.brokers.all.iter().map(|broker| broker.id);
+        let live = self.brokers.usable.iter().copied();
         let assigned = self.topic.assignments.of(partition);
         let (chosen, count) = match assigned.contains(&leader) {
             true => (assigned, assigned.len()),
@@ -214,14 +217,14 @@ mod tests {
     }
 
     fn leaders(nodes: &[Node], client_id: &str) -> Vec<i32> {
-        leaders_of(&Brokers::of(nodes, "SSL", client_id), &layout(7, 3000))
+        leaders_of(&Brokers::of(nodes, &[], "SSL", client_id), &layout(7, 3000))
     }
 
     #[test]
     fn the_shares_of_a_topic_differ_by_one_at_most_and_first_partitions_are_spread_too() {
         for count in 1..=5 {
             let nodes: Vec<Node> = (1..=count).map(|id| node(3 * id, "a")).collect();
-            let brokers = Brokers::of(&nodes, "SSL", "");
+            let brokers = Brokers::of(&nodes, &[], "SSL", "");
             let shares = |leaders: Vec<i32>| {
                 let share = |node: &Node| leaders.iter().filter(|id| **id == node.id).count();
                 (nodes.iter().map(share).min().unwrap(), nodes.iter().map(share).max().unwrap())
@@ -251,7 +254,7 @@ mod tests {
         let nodes = Vec::from_iter(
             ["a", "a", "b", "b", "c", "c"].into_iter().zip(1..).map(|(zone, id)| node(id, zone)),
         );
-        let brokers = Brokers::of(&nodes, "SSL", "");
+        let brokers = Brokers::of(&nodes, &[], "SSL", "");
         let topic = TopicLayout { replicas: 3, ..layout(7, 6) };
         for partition in 0..6 {
             let replicas = brokers.place(&topic).replicas(partition);
@@ -271,7 +274,7 @@ mod tests {
         ] {
             let nodes = [(1, "a"), (2, "a"), (3, "b")]
                 .map(|(id, zone)| Node { is_live: !absent.contains(&id), ..node(id, zone) });
-            let brokers = Brokers::of(&nodes, "SSL", client_id);
+            let brokers = Brokers::of(&nodes, &[], "SSL", client_id);
             let placement = brokers.place(&topic);
             assert_eq!((placement.leader(0), placement.replicas(0).to_vec()), expected);
         }
@@ -280,8 +283,8 @@ mod tests {
     #[test]
     fn a_client_sees_only_the_addresses_of_its_listener() {
         let nodes = [node(1, "a"), node(2, "a")];
-        assert_eq!(Brokers::of(&nodes, "SSL", "").controller().map(|one| &*one.host), Some("node2"));
-        let other = Brokers::of(&nodes, "PLAINTEXT", "");
+        assert_eq!(Brokers::of(&nodes, &[], "SSL", "").controller().map(|one| &*one.host), Some("node2"));
+        let other = Brokers::of(&nodes, &[], "PLAINTEXT", "");
         assert_eq!((other.controller(), leaders_of(&other, &layout(7, 1))[0]), (None, -1));
     }
 }

@@ -42,10 +42,12 @@ pub(crate) enum PrivateService {
     Health,
     /// The checks before a node first joins.
     Vetting,
+    /// Announcements that a node is about to stop.
+    Stops,
 }
 
 impl PrivateService {
-    const ALL: [PrivateService; 8] = [
+    const ALL: [PrivateService; 9] = [
         PrivateService::Objects,
         PrivateService::Jobs,
         PrivateService::Witness,
@@ -54,6 +56,7 @@ impl PrivateService {
         PrivateService::Findings,
         PrivateService::Health,
         PrivateService::Vetting,
+        PrivateService::Stops,
     ];
 
     /// The client id of its requests. Running clusters use these names, so they cannot change.
@@ -67,6 +70,7 @@ impl PrivateService {
             PrivateService::Findings => "findings",
             PrivateService::Health => "health",
             PrivateService::Vetting => "vetting",
+            PrivateService::Stops => "stops",
         }
     }
 }

@@ -6,6 +6,7 @@ use ottla_wire::Uuid;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -54,6 +55,10 @@ impl OpenConnections {
     pub fn list(&self) -> Vec<OpenConnection> {
         let sessions: Vec<_> = self.lock().sessions.values().cloned().collect();
         sessions.iter().map(|(session, opened)| describe(session, opened.elapsed())).collect()
+    }
+
+    pub(crate) fn has_client_to_warn(&self) -> bool {
+        self.lock().sessions.values().any(|(session, _)| session.needs_warning.load(Ordering::Relaxed))
     }
 
     pub(crate) fn add(&self, session: Session) -> ListedSession {

@@ -37,6 +37,10 @@ pub(crate) enum Workaround {
     /// for a usable broker, and it retries a Metadata request only where it first sent it. A new consumer that has run
     /// out of retries waits five minutes to join its group.
     ResetHandshakeWhenResigned,
+    /// A node that is about to stop refuses records, so that the producer connects to another node first. librdkafka
+    /// counts a broker as down until it needs it again, and would report all brokers down during a rolling restart.
+    /// kcat exits on that error.
+    RefuseRecordsBeforeStop,
     /// Metadata has no leader epochs. The library ignores a new leader of a partition if its epoch is known and has not
     /// risen.
     HideLeaderEpochs,
@@ -73,7 +77,9 @@ impl Workaround {
         // Kafka Streams names each thread's producer this way, even if the application sets a client id.
         let is_streams = || client_id.contains("-StreamThread-") && client_id.ends_with("-producer");
         match self {
-            Workaround::ForwardGroupAdministration | Workaround::ResetHandshakeWhenResigned => is(Librdkafka),
+            Workaround::ForwardGroupAdministration
+            | Workaround::ResetHandshakeWhenResigned
+            | Workaround::RefuseRecordsBeforeStop => is(Librdkafka),
             // An unknown form of version is more likely a new release than an old one.
             Workaround::ListFormerLeaders => {
                 is(Librdkafka) && version.is_none_or(|version| version >= (2, 10))

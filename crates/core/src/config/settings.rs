@@ -76,6 +76,8 @@ pub struct Settings {
     pub cluster_level_max: i16,
     /// `ottla.cluster.settings.version`.
     pub cluster_settings_version: i32,
+    /// `ottla.cluster.join.delay.ms`.
+    pub cluster_join_delay: Millis,
     /// `ottla.cluster.flush.ms`.
     pub cluster_flush: Millis,
     /// `ottla.cluster.inline.max.bytes`.
@@ -282,6 +284,7 @@ impl Settings {
             adopt_min_batch_bytes: size("ottla.adopt.min.batch.bytes"),
             cluster_level_max: count("ottla.cluster.level.max") as i16,
             cluster_settings_version: int("ottla.cluster.settings.version"),
+            cluster_join_delay: millis("ottla.cluster.join.delay.ms"),
             cluster_flush: millis("ottla.cluster.flush.ms"),
             cluster_inline_max_bytes: count("ottla.cluster.inline.max.bytes"),
             cluster_inline_bytes_per_second: size("ottla.cluster.inline.bytes.per.second"),

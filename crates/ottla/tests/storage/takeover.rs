@@ -11,7 +11,7 @@ use rustix::process::Signal;
 use std::io::ErrorKind;
 use std::net::TcpStream;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 const RELOADING: &str = "loading a newer snapshot";
 
@@ -111,6 +111,41 @@ fn a_replica_that_takes_over_keeps_its_connections_and_their_logins() {
         let refused = anonymous.try_call(&create("d"), 7);
         assert!(refused.iter().all(|response| response.topics[0].error_code != 0), "{protocol}");
     }
+}
+
+/// rsyslog discards messages for 30 s after a broken connection.
+#[test]
+fn an_orderly_handover_closes_no_connection_of_a_producer_without_idempotence() {
+    let cluster = Cluster::new("SASL_PLAINTEXT");
+    let leader = cluster.node();
+    let replicas = [cluster.node(), cluster.node()];
+    assert_eq!(cluster.log_in(&leader.address, "admin").call(&create(TOPIC), 7).topics[0].error_code, 0);
+    let started = AtomicUsize::new(0);
+    let has_stopped = AtomicBool::new(false);
+    let write_throughout = |address: &str, bytes| {
+        let mut client = cluster.log_in(address, "admin");
+        let mut write = || produced(&client.call(&produce(bytes), 9)).unwrap();
+        let mut offsets = vec![write()];
+        started.fetch_add(1, Ordering::Relaxed);
+        while !has_stopped.load(Ordering::Relaxed) {
+            offsets.push(write());
+        }
+        offsets.push(write());
+        offsets
+    };
+    let mut offsets = std::thread::scope(|scope| {
+        let mut producers = Vec::new();
+        for (replica, bytes) in replicas.iter().flat_map(|replica| [(replica, 10), (replica, 200_000)]) {
+            let address = &replica.address;
+            producers.push(scope.spawn(move || write_throughout(address, bytes)));
+        }
+        wait_until("all producers write", || started.load(Ordering::Relaxed) == producers.len());
+        leader.stop();
+        has_stopped.store(true, Ordering::Relaxed);
+        Vec::from_iter(producers.into_iter().flat_map(|producer| producer.join().unwrap()))
+    });
+    offsets.sort_unstable();
+    assert_eq!(offsets, Vec::from_iter(0..offsets.len() as i64), "each record is stored once");
 }
 
 #[test]

@@ -106,6 +106,7 @@ async fn catch_up(call: &Call, metadata: Option<&MetadataRequest>) -> Result<boo
 /// Queues the request for the leader before it returns, so that requests keep their order.
 fn forward(request: &dyn AnyRequest, call: Call, frame: Bytes, action: OnReplica) -> ReplyFuture {
     let Some(route) = call.ctx.role.leader_route() else { unreachable!("only a replica forwards") };
+    let write = (!call.row.survives_takeover()).then(|| route.hold.count_write());
     let Some(upstream) = call.session.upstream(route, call.ctx.node_id, &call.ctx.response_budget) else {
         let why = "the client switched between a password and a delegation token, and must reconnect";
         return Box::pin(std::future::ready(Reply::Close(why.to_owned())));
@@ -124,7 +125,7 @@ fn forward(request: &dyn AnyRequest, call: Call, frame: Bytes, action: OnReplica
     let forwarded = upstream.forward(frame, replacement, delivery);
     Box::pin(async move {
         let reply = count_as_wait(forwarded).await;
-        drop(route);
+        drop((route, write));
         if let Some(metrics) = call.ctx.metrics().api(call.row.key) {
             metrics.forwarded.add(1);
         }

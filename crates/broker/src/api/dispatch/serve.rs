@@ -91,7 +91,7 @@ fn set_error(outcome: &mut AnyOutcome, injected: ErrorCode) {
 }
 
 /// Counts the error codes of a response, and notes them if the request is traced.
-fn note_errors(call: &Call, outcome: &AnyOutcome) {
+pub(super) fn note_errors(call: &Call, outcome: &AnyOutcome) {
     let (Outcome::Send(response)
     | Outcome::Charged(response, _)
     | Outcome::Packed(response, _)

@@ -4,7 +4,7 @@ use crate::context::{Context, to_topic_id};
 use crate::fetch::reading::{PartitionRead, TopicKey};
 use crate::fetch::redirects::{Candidate, Routing};
 use crate::host::HostError;
-use crate::peers::routing::TopicLayout;
+use crate::peers::routing::{Brokers, TopicLayout, TopicPlacement};
 use crate::session::Session;
 use ottla_core::Shard;
 use ottla_types::TopicPartition;
@@ -29,7 +29,7 @@ pub(super) async fn route(
         return Ok(vec![Routing::Serve; reads.len()]);
     }
     let closer = preferred_replicas(ctx, session, rack, reads).await?;
-    let last_join = *ctx.host.settings().last_join.lock();
+    let last_join = ctx.host.settings().shares.last_arrival();
     Ok(session.redirects.lock().route(Instant::now(), last_join, &closer))
 }
 
@@ -42,11 +42,24 @@ async fn preferred_replicas(
     rack: &str,
     reads: &[PartitionRead],
 ) -> Result<Vec<Option<Candidate>>, HostError> {
-    let mut preferred = vec![None; reads.len()];
     let brokers = ctx.brokers(session);
     if brokers.all.iter().all(|broker| broker.rack.as_deref() != Some(rack)) {
-        return Ok(preferred);
+        return Ok(vec![None; reads.len()]);
     }
+    let in_zone = |placement: &TopicPlacement<'_>, partition| {
+        placement.replicas(partition).iter().find(|id| brokers.rack_of(*id) == Some(rack))
+    };
+    candidates(ctx, &brokers, reads, in_zone).await
+}
+
+/// For each read of an existing partition, the node that `choose` names.
+pub(super) async fn candidates(
+    ctx: &Context,
+    brokers: &Brokers,
+    reads: &[PartitionRead],
+    choose: impl Fn(&TopicPlacement<'_>, i32) -> Option<i32>,
+) -> Result<Vec<Option<Candidate>>, HostError> {
+    let mut preferred = vec![None; reads.len()];
     let mut by_topic = BTreeMap::<TopicKey, Vec<usize>>::new();
     for (index, read) in reads.iter().enumerate() {
         by_topic.entry(read.topic.clone()).or_default().push(index);
@@ -60,7 +73,7 @@ async fn preferred_replicas(
             indexes.into_iter().filter(|index| (0..layout.partitions).contains(&reads[*index].partition))
         {
             let at = TopicPartition { topic: layout.id, partition: reads[index].partition };
-            let node = placement.replicas(at.partition).iter().find(|id| brokers.rack_of(*id) == Some(rack));
+            let node = choose(&placement, at.partition);
             preferred[index] = node.map(|node| Candidate { at, offset: reads[index].from.0, node });
         }
     }
@@ -74,8 +87,8 @@ fn layout_of(shard: &Shard, topic: &TopicKey) -> Option<TopicLayout> {
     }
 }
 
-/// Puts the routings into the rows that have no error. Counts the records that remain as cross-zone traffic.
-pub(super) fn apply(ctx: &Context, rows: &mut [PartitionData], routings: &[Routing]) {
+/// Puts the routings into the rows that have no error. Counts the remaining records if they cross zones.
+pub(super) fn apply(ctx: &Context, rack: &str, rows: &mut [PartitionData], routings: &[Routing]) {
     for (row, routing) in rows.iter_mut().zip(routings).filter(|(row, _)| row.error_code == 0) {
         match *routing {
             Routing::Serve => {}
@@ -86,6 +99,9 @@ pub(super) fn apply(ctx: &Context, rows: &mut [PartitionData], routings: &[Routi
                 row.aborted_transactions = None;
             }
         }
-        ctx.metrics().cross_zone.to_consumers.add(row.records.as_ref().map_or(0, Records::len) as u64);
+    }
+    if is_elsewhere(ctx, rack) {
+        let bytes: usize = rows.iter().flat_map(|row| &row.records).map(Records::len).sum();
+        ctx.metrics().cross_zone.to_consumers.add(bytes as u64);
     }
 }

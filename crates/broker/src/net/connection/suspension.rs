@@ -1,7 +1,7 @@
 //! Decides whether a connection survives a takeover, and takes it apart if it does.
 //!
-//! A connection survives unless it is receiving a large request, or has a pending request that must not run twice. The
-//! outcome of such a request is unknown, so the client has to handle it as it would a crash.
+//! A connection survives unless it has a pending request that must not run twice. The outcome of such a request is
+//! unknown, so the client has to handle it as it would a crash.
 
 use super::{CloseReason, Connection, ReadState};
 use crate::net::RequestHandler;
@@ -13,8 +13,8 @@ use std::task::{Context, Poll, Waker};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 
-/// The maximum bytes of complete requests that a connection carries into the next role. They are not charged to any
-/// budget in between.
+/// The maximum bytes of pending requests that a connection carries into the next role. They are not charged to any
+/// budget in between. Requests that have not begun need no limit here, because at most one of them is large.
 const MAX_KEPT_BYTES: usize = 128 << 10;
 
 impl<H, R, W> Connection<H, R, W>
@@ -52,11 +52,13 @@ where
 
     /// The pending and queued requests as the client has sent them. None if one of them must not begin again.
     fn unanswered_frames(&self) -> Option<BytesMut> {
-        let pending = self.pending.iter().map(|request| request.repeatable.as_ref());
-        let queued = self.queue.iter().map(|request| Some(&request.bytes));
+        let pending: Vec<_> =
+            self.pending.iter().map(|request| request.repeatable.as_ref()).collect::<Option<_>>()?;
+        if pending.iter().map(|request| request.len()).sum::<usize>() > MAX_KEPT_BYTES {
+            return None;
+        }
         let mut frames = BytesMut::new();
-        for request in pending.chain(queued) {
-            let request = request.filter(|request| frames.len() + request.len() <= MAX_KEPT_BYTES)?;
+        for request in pending.into_iter().chain(self.queue.iter().map(|request| &request.bytes)) {
             frames.put_u32(request.len() as u32);
             frames.extend_from_slice(request);
         }
