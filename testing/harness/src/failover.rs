@@ -4,6 +4,8 @@
 mod faults;
 mod http;
 
+pub(crate) use faults::coordinate_on_first_node;
+
 use crate::e2e::clients::Client;
 use crate::launch::cluster::{Cluster, bootstrap};
 use crate::launch::{Node, Program, kafka, ottla};
@@ -90,7 +92,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         if !slow.is_empty() {
             let folder = files::fresh_folder(&format!("failover/{fault}-kafka"))?;
             let mut nodes = kafka::start_cluster(&folder)?;
-            faults::coordinate_on_first_node(&nodes)?;
+            coordinate_on_first_node(&nodes)?;
             let on_kafka = observe(&mut nodes, *fault, &slow, &folder)?;
             print(&format!("{fault} on Apache Kafka"), &on_kafka);
             failures.extend(slower(&on_ottla, &on_kafka).into_iter().map(|what| format!("{fault}: {what}")));

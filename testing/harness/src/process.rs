@@ -228,11 +228,11 @@ impl Guard {
 }
 
 impl Drop for Guard {
-    /// Asks politely, waits five seconds, then kills.
+    /// Sends SIGTERM, and SIGKILL after ten seconds, as Docker does.
     fn drop(&mut self) {
         if matches!(self.child.try_wait(), Ok(None)) {
             self.signal(Signal::TERM);
-            let _ = self.wait(Instant::now() + Duration::from_secs(5));
+            let _ = self.wait(Instant::now() + Duration::from_secs(10));
         }
         self.signal(Signal::KILL);
         let _ = self.child.wait();

@@ -80,7 +80,7 @@ impl Fault {
 
 /// Makes the first node of Apache Kafka the coordinator of all groups and transactions, as Ottla's leader is. Otherwise
 /// it would be chance whether a client loses its coordinator.
-pub(super) fn coordinate_on_first_node(nodes: &[Node]) -> Result<(), String> {
+pub(crate) fn coordinate_on_first_node(nodes: &[Node]) -> Result<(), String> {
     /// As many as the launcher configures.
     const PARTITIONS: i32 = 5;
     let assignment = |partition_index| CreatableReplicaAssignment {
