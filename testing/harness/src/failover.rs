@@ -107,7 +107,8 @@ fn slower(on_ottla: &Outcome, on_kafka: &Outcome) -> Vec<String> {
     for (client, pauses) in on_kafka {
         for (activity, reference) in pauses {
             let pause = on_ottla[client][activity];
-            if pause > MAX_PAUSE.max(reference.saturating_add(RESOLUTION)) {
+            // An activity that has not resumed is only known to pause for as long as it was watched.
+            if pause.min(WATCH_TIME) > MAX_PAUSE.max(reference.saturating_add(RESOLUTION)) {
                 found.push(format!(
                     "{client}, {activity}: {} against {}",
                     seconds(pause),
