@@ -306,12 +306,6 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "the size of the in-memory cache of recent data objects that each cluster node keeps for readers",
     ),
     fixed(
-        "ottla.cluster.join.delay.ms",
-        Kind::Int(0, 3_600_000),
-        "0",
-        "how long a node that has joined gets no partitions, so that cached DNS records of its name can expire",
-    ),
-    fixed(
         "ottla.cluster.flush.ms",
         Kind::Int(1, 10_000),
         "250",
@@ -338,6 +332,12 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "131072",
         "a node writes a data object only when it has more than this many bytes to write; if set explicitly, \
          larger requests always go to a data object",
+    ),
+    fixed(
+        "ottla.cluster.join.delay.ms",
+        Kind::Int(0, 3_600_000),
+        "0",
+        "how long a node that has joined gets no partitions, so that cached DNS records of its name can expire",
     ),
     fixed(
         "ottla.cluster.level.max",
