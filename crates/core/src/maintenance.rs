@@ -13,13 +13,15 @@
 //! - Every job fits a budget of bytes, parts and requests. Larger work is a sequence of jobs, each installed by itself.
 //! - The planner's state is volatile. A new leader derives it from the partitions.
 
-mod adopted;
+mod adopter;
+mod adoption;
 mod budget;
 mod classes;
 mod compaction;
 mod context;
 mod copy;
 mod erasure;
+mod evacuation;
 mod flush;
 mod holes;
 mod job;
@@ -29,15 +31,17 @@ mod merge;
 mod planner;
 mod reclaim;
 mod run_table;
+mod sweeps;
 mod tail_bound;
+mod unindexed;
 mod windows;
 
 pub use budget::{JobCost, MAX_JOB_PARTS, MAX_JOB_REQUESTS};
 pub use erasure::ErasureGoal;
 pub use job::{
-    Action, Compaction, CompactionStep, DeadRanges, Job, JobFailure, JobId, JobKind, JobReport, PartPlace,
-    RunSize, Task,
+    Action, Adoption, Compaction, CompactionStep, DeadRanges, Job, JobFailure, JobId, JobKind, JobReport,
+    PartPlace, RunSize, Sweep, SweptSegment, Task,
 };
-pub use limits::{Conditions, Storage};
+pub use limits::{Conditions, ReplayBounds, Storage};
 pub use planner::Planner;
 pub use tail_bound::{Tail, TailBound};

@@ -1,6 +1,7 @@
 //! The table of all partitions, their records that wait to become durable, and the ranges of the log that they use.
 
 mod aborted;
+mod adopted;
 mod backlog;
 mod batch_size;
 mod command;
@@ -25,7 +26,7 @@ mod view;
 mod write_txn_markers;
 
 pub use backlog::{BacklogPiece, BacklogRounds};
-pub(crate) use batch_size::size;
+pub use batch_size::size;
 pub use command::{
     AppendResult, DeleteRecords, DeleteRecordsError, DeleteRecordsReply, MarkerError, PartitionCommand,
     Produce, ProduceBatch, ProduceError, ProduceReply, TxnMarker, WriteTxnMarkers, WriteTxnMarkersReply,
@@ -35,9 +36,10 @@ pub use index::Source;
 pub use live::BatchTotals;
 pub use open::Holder;
 pub use partition::Partition;
+pub(crate) use retention::{adopted_span, time_of};
 pub use rewrite::{
-    AdoptBatches, AdoptionLimits, Deletion, ExactTimes, Install, InstallParts, MergeRange, PartLimits,
-    RetentionClass, TailPlan, TailRange, Trimming,
+    Deletion, ExactTimes, Install, InstallParts, MergeRange, PartLimits, RetentionClass, TailPlan, TailRange,
+    Trimming,
 };
 pub(crate) use runs::PartKey;
 pub use runs::RunUse;
@@ -49,13 +51,14 @@ use crate::effect::{Effects, RecordPosition};
 use crate::memory::PRODUCER_BYTES;
 use crate::reach::Reach;
 use crate::transactions::Transactions;
+use adopted::AdoptedParts;
 use index::ReleasedData;
 use live::LiveBytes;
 use lru::ProducerLru;
 use ottla_types::record::{
     AbortedRestored, BatchAppended, BatchPlace, BatchReferenced, BatchesAdopted, BatchesRestored,
     CatalogRecord, LogStartMoved, Marker, MarkerAppended, PartitionRecord, PartitionRestored, PartsInstalled,
-    PartsRestored, ProducerRestored, ProducersExpired, SnapshotUnit, TransactionRecord,
+    PartsRestored, ProducerRestored, ProducersExpired, RunPart, SnapshotUnit, TransactionRecord,
 };
 use ottla_types::{LogPosition, Millis, Offset, TimestampType, TopicId, TopicPartition};
 use runs::Runs;
@@ -80,6 +83,7 @@ pub struct Partitions {
     pending: VecDeque<Pending>,
     live: LiveBytes,
     runs: Runs,
+    adopted: AdoptedParts,
     lru: ProducerLru,
     sweeps: Sweeps,
     /// The sum of [`Partition::index_bytes`].
@@ -114,9 +118,6 @@ impl Partitions {
                 out.reply(ticket, reply);
             }
             PartitionCommand::InstallParts(command) => self.install_parts(command, out),
-            PartitionCommand::AdoptBatches(AdoptBatches(records)) => {
-                records.into_iter().for_each(|record| out.append(record));
-            }
         }
     }
 
@@ -148,6 +149,11 @@ impl Partitions {
 
     /// False only if no batch needs a byte of the log from `start` up to `end`. Exact for whole segments.
     pub fn needs_log(&self, start: LogPosition, end: LogPosition) -> bool {
+        self.live.any_in(start, end) || self.adopted.any_in(start, end)
+    }
+
+    /// Like [`Partitions::needs_log`], but only for the batches that belong to no part.
+    pub(crate) fn has_batch_entries_in(&self, start: LogPosition, end: LogPosition) -> bool {
         self.live.any_in(start, end)
     }
 
@@ -171,9 +177,9 @@ impl Partitions {
         self.live.tail_bytes
     }
 
-    /// The adopted batches of all partitions. Each costs as much memory as one of the tail.
-    pub fn adopted(&self) -> BatchTotals {
-        self.live.adopted
+    /// The unindexed batches of all partitions. Each costs as much memory as one of the tail.
+    pub fn unindexed(&self) -> BatchTotals {
+        self.live.unindexed
     }
 
     /// The numbers of the data objects that hold a batch, in order.
@@ -186,9 +192,21 @@ impl Partitions {
         self.live.object_bytes
     }
 
+    fn add_part(&mut self, at: TopicPartition, part: &RunPart) {
+        match part.adopted() {
+            Some(place) => self.adopted.add(at, part, place),
+            None => self.runs.add(at, part),
+        }
+    }
+
     fn release(&mut self, released: &ReleasedData) {
-        released.batches.iter().for_each(|batch| self.live.remove(batch, released.adopted_end));
-        released.parts.iter().for_each(|part| self.runs.remove(part));
+        released.batches.iter().for_each(|batch| self.live.remove(batch, released.unindexed_end));
+        for part in &released.parts {
+            match part.adopted() {
+                Some(place) => self.adopted.remove(part, place),
+                None => self.runs.remove(part),
+            }
+        }
         released.parts.iter().for_each(|part| self.prune_keys(part.run));
     }
 
@@ -300,7 +318,7 @@ impl Partitions {
         let Some(partition) = self.table.get_mut(appended.partition) else { return };
         let known = partition.producer_count();
         let stored = partition.apply_batch(appended, place);
-        self.live.add(&stored, partition.index.adopted_end);
+        self.live.add(&stored, partition.index.unindexed_end);
         if partition.producer_count() > known
             && let Some(state) = partition.producer(appended.summary.producer_id)
         {
@@ -338,7 +356,7 @@ impl Partitions {
         let log_start = partition.log_start();
         let Some(released) = partition.apply_installed(installed) else { return };
         let kept = installed.parts.iter().filter(|part| part.last_offset >= log_start);
-        kept.for_each(|part| self.runs.add(installed.partition, part));
+        kept.for_each(|part| self.add_part(installed.partition, part));
         self.release(&released);
     }
 
@@ -365,25 +383,25 @@ impl Partitions {
 
     fn apply_batches(&mut self, row: &BatchesRestored) {
         let partition = self.table.get_or_create(row.partition);
-        row.batches.iter().for_each(|batch| self.live.add(batch, partition.index.adopted_end));
+        row.batches.iter().for_each(|batch| self.live.add(batch, partition.index.unindexed_end));
         partition.apply_batches(&row.batches);
     }
 
     /// In a snapshot, this record precedes the partition's batches.
     fn apply_adopted(&mut self, BatchesAdopted { partition, end, segment_bytes }: &BatchesAdopted) {
         let Some(partition) = self.table.get_mut(*partition) else { return };
-        let old_end = partition.index.adopted_end;
+        let old_end = partition.index.unindexed_end;
         let new_end = partition.next_offset().min(*end);
         self.live.segment_bytes = *segment_bytes;
         for batch in partition.index.tail().from(old_end).take_while(|batch| batch.last_offset < new_end) {
             self.live.remove(&batch, old_end);
             self.live.add(&batch, new_end);
         }
-        partition.index.adopted_end = old_end.max(new_end);
+        partition.index.unindexed_end = old_end.max(new_end);
     }
 
     fn apply_parts(&mut self, row: &PartsRestored) {
-        row.parts.iter().for_each(|part| self.runs.add(row.partition, part));
+        row.parts.iter().for_each(|part| self.add_part(row.partition, part));
         self.table.get_or_create(row.partition).apply_parts(&row.parts);
     }
 

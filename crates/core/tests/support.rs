@@ -84,7 +84,7 @@ impl Tickets {
                 PartitionCommand::Produce(_, ticket) => note!(ticket, Answer::Produce),
                 PartitionCommand::WriteTxnMarkers(_, ticket) => note!(ticket, Answer::WriteTxnMarkers),
                 PartitionCommand::DeleteRecords(_, ticket) => note!(ticket, Answer::DeleteRecords),
-                PartitionCommand::InstallParts(_) | PartitionCommand::AdoptBatches(_) => {}
+                PartitionCommand::InstallParts(_) => {}
             },
             Input::Transactions(command) => match command {
                 TransactionCommand::InitProducerId(_, ticket) => note!(ticket, Answer::InitProducerId),

@@ -18,6 +18,7 @@ pub mod record;
 pub mod recover;
 pub mod run;
 mod segment;
+pub mod segment_index;
 pub mod slots;
 pub mod snapshot;
 mod span;

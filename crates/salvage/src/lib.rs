@@ -7,6 +7,8 @@
 //! read of a damaged log, and [`write_folder`] writes that into a new folder.
 #![forbid(unsafe_code)]
 
+mod adopted;
+mod adopted_parts;
 mod batch;
 mod contents;
 mod counting;
@@ -19,6 +21,7 @@ mod runs;
 mod topic_names;
 mod verify;
 
+pub use adopted::{AdoptedBatch, AdoptedSegment, adopted_segments};
 pub use contents::{Entry, Header, HeaderKind, Item, LogEnd, visit};
 pub use error::SalvageError;
 pub use location::{Damage, Location};

@@ -5,6 +5,7 @@
 //! positions.
 
 use crate::SalvageError;
+use crate::adopted_parts::AdoptedSalvage;
 use crate::batch::read;
 use crate::remaining::Remaining;
 use ottla_store::inspect::Folder;
@@ -23,6 +24,8 @@ use std::sync::Arc;
 
 /// Batches in one row of a snapshot: a row must fit into half of the smallest segment.
 const MAX_ROW_BATCHES: usize = 256;
+/// A new run ends after this many bytes of parts.
+const RUN_BYTES: u64 = 1 << 30;
 /// Bytes that are appended between two flushes.
 const FLUSH_EVERY: u64 = 8 << 20;
 
@@ -49,7 +52,7 @@ pub fn write_folder(folder: &Folder, remaining: &Remaining, to: &Path) -> Result
             .copy_run(run, medium.as_ref())
             .map_err(|source| SalvageError::Copy { file: Folder::run_name(run), source })?;
     }
-    let mut writer = Writer { folder, log: open()?.log, unflushed: 0 };
+    let mut writer = Writer { folder, adopted: AdoptedSalvage::new(folder), log: open()?.log, unflushed: 0 };
     let positions = writer.batches(remaining)?;
     let parts = writer.parts(remaining)?;
     let rows = remaining.shard.snapshot();
@@ -107,6 +110,7 @@ type RewrittenParts = BTreeMap<(TopicPartition, Offset), Option<RunPart>>;
 
 struct Writer<'f> {
     folder: &'f Folder,
+    adopted: AdoptedSalvage<'f>,
     log: Log,
     unflushed: u64,
 }
@@ -137,7 +141,7 @@ impl Writer<'_> {
         Ok(positions)
     }
 
-    /// Writes the readable batches of damaged parts into new runs, one for each old run.
+    /// Writes the readable batches of damaged and adopted parts into new runs.
     fn parts(&mut self, remaining: &Remaining) -> Result<RewrittenParts, SalvageError> {
         let mut bad: BTreeMap<u64, Vec<(TopicPartition, RunPart)>> = BTreeMap::new();
         for (at, partition) in remaining.shard.partitions().iter() {
@@ -148,9 +152,15 @@ impl Writer<'_> {
         let mut rewritten = RewrittenParts::new();
         let mut number = self.folder.runs().list().last().copied().unwrap_or(0);
         for parts in bad.into_values() {
-            number += 1;
-            let run = self.run(number, parts, &mut rewritten);
-            run.map_err(|error| SalvageError::Write(error.into()))?;
+            let mut bytes = 0;
+            let fills_run = |(_, part): &(TopicPartition, RunPart)| {
+                bytes = bytes % RUN_BYTES + part.bytes;
+                bytes >= RUN_BYTES
+            };
+            for parts in parts.split_inclusive(fills_run) {
+                number += 1;
+                self.run(number, parts, &mut rewritten)?;
+            }
         }
         Ok(rewritten)
     }
@@ -158,18 +168,25 @@ impl Writer<'_> {
     fn run(
         &mut self,
         number: u64,
-        parts: Vec<(TopicPartition, RunPart)>,
+        parts: &[(TopicPartition, RunPart)],
         rewritten: &mut RewrittenParts,
-    ) -> Result<(), RunError> {
-        let mut run = self.log.runs().writer(number)?;
-        for (at, part) in parts {
-            run.begin_part(at, part.base_offset)?;
-            self.folder.salvage_part(&part, &mut |batch| run.push(&batch.bytes, part.appended))?;
+    ) -> Result<(), SalvageError> {
+        let failed = |error: RunError| SalvageError::Write(error.into());
+        let mut run = self.log.runs().writer(number).map_err(failed)?;
+        for &(at, part) in parts {
+            run.begin_part(at, part.base_offset).map_err(failed)?;
+            if part.adopted().is_some() {
+                self.adopted.salvage(at, &part, &mut |batch| run.push(batch, part.appended))?;
+            } else {
+                self.folder
+                    .salvage_part(&part, &mut |batch| run.push(&batch.bytes, part.appended))
+                    .map_err(failed)?;
+            }
             let RunPart { last_offset, clean, horizon, .. } = part;
-            let now = run.end_part(PartEnd { last_offset, clean, horizon })?;
+            let now = run.end_part(PartEnd { last_offset, clean, horizon }).map_err(failed)?;
             rewritten.insert((at, part.base_offset), now);
         }
-        run.finish().map(drop)
+        run.finish().map(drop).map_err(failed)
     }
 
     /// Appends a record; returns the position of its batch, or of the record if it has no batch.

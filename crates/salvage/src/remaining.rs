@@ -1,6 +1,7 @@
 //! Replays a damaged log: the state that its intact entries make, the batches that can be read, and the offsets that
 //! are lost.
 
+use crate::adopted_parts::AdoptedSalvage;
 use crate::batch::{check_batch, read};
 use crate::lost_offsets::{LostOffsets, OffsetRange};
 use crate::topic_names::TopicNames;
@@ -39,7 +40,7 @@ pub struct Remaining {
     pub(crate) ends: BTreeMap<TopicPartition, i64>,
     /// Batches that the state refers to and that cannot be read, by partition and offset.
     pub(crate) unreadable: BTreeSet<(TopicPartition, Offset)>,
-    /// Parts of runs that are not whole and cannot be copied as they are, by partition and first offset.
+    /// Parts that cannot be copied with their run because they are damaged or adopted, by partition and first offset.
     pub(crate) bad_parts: BTreeSet<(TopicPartition, Offset)>,
 }
 
@@ -254,14 +255,21 @@ impl<'f> Recovery<'f> {
         Ok(found)
     }
 
-    /// Reads every part that the state refers to; returns those that are damaged.
+    /// Reads every part that the state refers to; returns those that are damaged or adopted.
     fn bad_parts(&mut self) -> Result<BTreeSet<(TopicPartition, Offset)>, SalvageError> {
         let runs = self.folder.runs();
         let tables = runs.list().into_iter().map(|run| (run, runs.parts(run).is_ok()));
         let tables: BTreeMap<u64, bool> = tables.collect();
+        let mut adopted = AdoptedSalvage::new(self.folder);
         let mut found = BTreeSet::new();
         for (at, partition) in self.shard.partitions().iter() {
             for part in partition.parts() {
+                if part.adopted().is_some() {
+                    found.insert((at, part.base_offset));
+                    let lost = adopted.salvage(at, part, &mut |_| Ok(()))?;
+                    lost.into_iter().for_each(|range| self.lost_offsets.add(at, range));
+                    continue;
+                }
                 let report = runs.verify(RunRow { partition: at, part: *part });
                 let name = Folder::run_name(part.run);
                 let faults = report.faults.into_iter().map(|error| Damage::of_run(&name, error));
@@ -275,6 +283,7 @@ impl<'f> Recovery<'f> {
                 lost.into_iter().for_each(|(from, to)| self.lost_offsets.add(at, (from.0, to.0)));
             }
         }
+        self.unread.extend(adopted.damage.into_values());
         Ok(found)
     }
 }

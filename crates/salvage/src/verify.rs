@@ -3,17 +3,19 @@
 use crate::batch::{check_batch, check_reference};
 use crate::remaining::state;
 use crate::topic_names::TopicNames;
-use crate::{Damage, Location, SalvageError};
+use crate::{AdoptedBatch, AdoptedSegment, Damage, Location, SalvageError};
 use bytes::Bytes;
+use ottla_core::Shard;
+use ottla_core::partitions::size;
 use ottla_disk_format::explain;
 use ottla_disk_format::record::{DecodedRecord, decode};
 use ottla_disk_format::run::RunRow;
 use ottla_disk_format::{BLOCK, Group};
 use ottla_store::inspect::{Folder, LogItem, SnapshotItem};
-use ottla_store::{OpenError, RecoveryReport, RunError};
+use ottla_store::{AdoptedSegments, OpenError, RecoveryReport, RunError};
 use ottla_types::record::{BatchPlace, BatchesRestored, LogRecord, PartitionRecord};
 use ottla_wire::batch::HEADER_SIZE;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What was checked: how many of each, and how many bytes of batches in the log.
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,8 +61,10 @@ struct Findings {
     faults: Vec<Damage>,
     notes: Vec<Note>,
     names: TopicNames,
-    /// Runs that the log refers to and that do not exist.
-    missing: BTreeSet<u64>,
+    /// The offset after the last intact group of each segment.
+    walked: BTreeMap<u64, u64>,
+    /// Files that the log refers to and that do not exist.
+    missing: BTreeSet<String>,
 }
 
 /// Checks every checksum of a folder, and what a start of the broker would do with it. Nothing in the folder is
@@ -88,7 +92,12 @@ fn check(folder: &Folder) -> Result<Findings, SalvageError> {
     }
     folder.walk(&mut |found| findings.found(folder, found))?;
     findings.references(folder)?;
-    findings.runs(folder)?;
+    let shard = state(folder)?;
+    findings.runs(folder, &shard)?;
+    findings.adopted(folder, &shard)?;
+    for file in findings.missing.clone() {
+        findings.fault(&file, 0, "the file is missing, and there is no other copy of its data");
+    }
     for name in folder.temporary() {
         findings.note(Location::new(name, 0), "incomplete, will be removed on startup");
     }
@@ -138,6 +147,7 @@ impl Findings {
             }
             LogItem::Group { bytes, group } => {
                 let Location { file, offset } = Location::in_log(geometry, group.header.position);
+                self.walked.insert(geometry.segment_of(group.header.position), offset + bytes.len() as u64);
                 self.group(&file, offset, bytes, &group);
             }
             LogItem::Damage(damage) => self.faults.push(Damage::in_log(geometry, damage)),
@@ -212,6 +222,10 @@ impl Findings {
     fn row(&mut self, folder: &Folder, row: &BatchesRestored) -> Result<(), SalvageError> {
         for batch in &row.batches {
             let BatchPlace::Log { position, size } = batch.place else { continue };
+            // A segment is swept only after later records have moved or deleted all such batches.
+            if folder.has_holes(folder.identity().geometry.segment_of(position.0)) {
+                continue;
+            }
             let head = folder.read(position.0, HEADER_SIZE.min(size as usize))?;
             if let Err(reason) = check_reference(batch, size, &head) {
                 let offsets = format!("{} to {}", batch.base_offset.0, batch.last_offset.0);
@@ -225,8 +239,7 @@ impl Findings {
     }
 
     /// Checks the runs, and in them the parts that the log refers to. The space of other parts may have been freed.
-    fn runs(&mut self, folder: &Folder) -> Result<(), SalvageError> {
-        let shard = state(folder)?;
+    fn runs(&mut self, folder: &Folder, shard: &Shard) -> Result<(), SalvageError> {
         let runs = folder.runs();
         for run in runs.list() {
             self.checked.runs += 1;
@@ -242,10 +255,10 @@ impl Findings {
         }
         let existing = runs.list();
         for (at, partition) in shard.partitions().iter() {
-            for part in partition.parts() {
+            for part in partition.parts().iter().filter(|part| part.adopted().is_none()) {
                 self.checked.parts += 1;
                 if existing.binary_search(&part.run).is_err() {
-                    self.missing.insert(part.run);
+                    self.missing.insert(Folder::run_name(part.run));
                     continue;
                 }
                 let report = runs.verify(RunRow { partition: at, part: *part });
@@ -253,12 +266,65 @@ impl Findings {
                 report.faults.into_iter().try_for_each(|error| self.run_fault(error))?;
             }
         }
-        for run in self.missing.clone() {
-            self.fault(
-                &Folder::run_name(run),
-                0,
-                "the file is missing, and there is no other copy of its data",
-            );
+        Ok(())
+    }
+
+    /// Checks the indexes against the adopted parts, and the live batches of the segments whose groups cannot be
+    /// walked.
+    fn adopted(&mut self, folder: &Folder, shard: &Shard) -> Result<(), SalvageError> {
+        let existing = folder.segments();
+        let mut listed_bytes = BTreeMap::new();
+        let mut unread = BTreeSet::from_iter(shard.partitions().adopted_segments());
+        for number in shard.partitions().adopted_segments() {
+            let AdoptedSegment { index, has_holes, batches } = AdoptedSegment::read(folder, shard, number)?;
+            match batches {
+                _ if existing.binary_search(&number).is_err() => {
+                    _ = self.missing.insert(Folder::segment_name(number))
+                }
+                _ if !folder.adopted().has_index(number) => _ = self.missing.insert(index),
+                Err(damage) => self.faults.push(damage),
+                Ok(batches) => {
+                    unread.remove(&number);
+                    for batch in &batches {
+                        *listed_bytes.entry(batch.part).or_insert(0) += u64::from(size(&batch.stored));
+                    }
+                    self.checked.segments += usize::from(has_holes);
+                    self.unwalked_batches(folder, number, &batches)?;
+                }
+            }
+        }
+        for part in shard.partitions().iter().flat_map(|(_, partition)| partition.parts()) {
+            let Some(place) = part.adopted() else { continue };
+            self.checked.parts += 1;
+            let listed = listed_bytes.get(&place.start).copied().unwrap_or(0);
+            if listed != part.bytes && unread.range(place.segments()).next().is_none() {
+                let reason =
+                    format!("the indexes from here on list {listed} bytes of a part that has {}", part.bytes);
+                self.fault(&AdoptedSegments::index_name(place.segments().start), 0, reason);
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the batches after the last group that was found in their segment. A walk skips a segment with holes, and
+    /// cannot tell that a segment before a freed one was cut short.
+    fn unwalked_batches(
+        &mut self,
+        folder: &Folder,
+        segment: u64,
+        batches: &[AdoptedBatch],
+    ) -> Result<(), SalvageError> {
+        let walked = self.walked.get(&segment).copied().unwrap_or(0);
+        for batch in batches {
+            let Some(location) = batch.location(folder).filter(|location| location.offset >= walked) else {
+                continue;
+            };
+            self.checked.batches += 1;
+            self.checked.bytes += u64::from(size(&batch.stored));
+            if let Err(damage) = batch.read(folder, &location)? {
+                let reason = format!("{}: {}", self.names.partition(batch.partition), damage.reason);
+                self.faults.push(Damage { reason, ..damage });
+            }
         }
         Ok(())
     }
@@ -271,14 +337,14 @@ impl Findings {
         Ok(())
     }
 
-    /// What a start would do: replay the log, then require the runs that the state refers to.
+    /// What a start would do: replay the log, then require the files that the state refers to.
     fn start(&self, folder: &Folder) -> Result<RecoveryReport, OpenError> {
         let recovered = folder.start(&mut |_| {})?;
         match self.missing.first() {
             None => Ok(recovered),
-            Some(run) => {
+            Some(file) => {
                 let why = "the log has data in it that exists nowhere else".to_owned();
-                Err(OpenError::Missing { file: Folder::run_name(*run), why })
+                Err(OpenError::Missing { file: file.clone(), why })
             }
         }
     }

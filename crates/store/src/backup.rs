@@ -5,7 +5,7 @@
 //!
 //! 1. The history's checkpoints and the newest snapshot. The log already extends to their last pieces.
 //! 2. The segments, up to the current end of the log.
-//! 3. The runs. A run is complete before a record refers to it.
+//! 3. The runs, and the indexes and holes of adopted segments. Each is complete before a record refers to it.
 //! 4. The identity. An interrupted copy lacks this file, so no broker starts on it.
 
 use crate::backup_end;
@@ -17,8 +17,10 @@ use crate::history::read_manifest;
 use crate::medium::{Medium, MediumFile};
 use crate::names::{IDENTITY, Listing, manifest_name, run_name, segment_name, snapshot_name};
 use crate::recovery::{current_end, list, read_identity};
+use ottla_disk_format::BLOCK;
 use ottla_types::Millis;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::Arc;
 
 const CHUNK_BYTES: usize = 1 << 20;
@@ -45,6 +47,12 @@ pub fn back_up(
     for &number in listing.segments.range(..=identity.geometry.replay_segment(end)) {
         copier.copy(&segment_name(number), end - identity.geometry.start_of(number))?;
     }
+    // A segment that the copy's log continues in must not get the index of what the original has put there.
+    let is_sealed =
+        |number: u64| number < identity.geometry.replay_segment(end) && listing.segments.contains(&number);
+    for (name, _) in listing.companions.iter().filter(|(_, number)| is_sealed(**number)) {
+        copier.copy(name, u64::MAX)?;
+    }
     for &number in &listing.runs {
         copier.copy(&run_name(number), u64::MAX)?;
     }
@@ -65,10 +73,10 @@ pub fn record_backup_end(copy: &Arc<dyn Medium>, time: Millis) -> Result<(), Ope
         .map_err(OpenError::medium(&copy.describe(), "recording the end of"))
 }
 
-struct Copier<'a> {
-    source: &'a Arc<dyn Medium>,
-    target: &'a dyn Medium,
-    progress: &'a mut dyn FnMut(u64),
+pub(crate) struct Copier<'a> {
+    pub(crate) source: &'a Arc<dyn Medium>,
+    pub(crate) target: &'a dyn Medium,
+    pub(crate) progress: &'a mut dyn FnMut(u64),
 }
 
 impl Copier<'_> {
@@ -102,7 +110,7 @@ impl Copier<'_> {
         Ok(0)
     }
 
-    fn copy(&mut self, name: &str, max_bytes: u64) -> Result<(), OpenError> {
+    pub(crate) fn copy(&mut self, name: &str, max_bytes: u64) -> Result<(), OpenError> {
         let from = self.source.open(name).map_err(OpenError::medium(name, "opening"))?;
         let copied = self.target.create(name).and_then(|to| self.copy_bytes(&*from, &*to, max_bytes));
         copied.map_err(OpenError::medium(name, "copying"))
@@ -117,12 +125,20 @@ impl Copier<'_> {
             if from.read_at(buffer.as_mut(), offset)? < buffer.len() {
                 return Err(ErrorKind::UnexpectedEof.into());
             }
-            // Skip all-zero chunks so that sparse runs stay sparse, but write the last chunk to set the file size.
-            if offset + length == size || buffer.as_ref().iter().any(|byte| *byte != 0) {
-                to.write_at(buffer.as_ref(), offset)?;
-            }
+            write_sparse(to, buffer.as_ref(), offset, size)?;
             (self.progress)(length);
         }
         to.sync()
     }
+}
+
+/// Skips blocks of zeros so that holes stay holes, but writes the last block of the file to set its `size`.
+fn write_sparse(to: &dyn MediumFile, bytes: &[u8], offset: u64, size: u64) -> io::Result<()> {
+    let starts = (0..bytes.len()).step_by(BLOCK as usize);
+    let blocks: Vec<_> = starts.map(|start| start..bytes.len().min(start + BLOCK as usize)).collect();
+    let is_hole = |block: &Range<usize>| {
+        offset + (block.end as u64) < size && bytes[block.clone()].iter().all(|byte| *byte == 0)
+    };
+    let mut ranges = blocks.split(is_hole).filter_map(|data| Some(data.first()?.start..data.last()?.end));
+    ranges.try_for_each(|range| to.write_at(&bytes[range.clone()], offset + range.start as u64))
 }

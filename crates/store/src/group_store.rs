@@ -19,8 +19,10 @@ use crate::buffer::Buffer;
 use crate::error::LogFailure;
 use crate::medium::FreeingPermit;
 use crate::medium::ReadMode;
+use crate::segment_files::SegmentFiles;
 use crate::space_reserve::Reserves;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// Where a group begins, and how large it may become.
@@ -130,6 +132,14 @@ pub(crate) trait GroupStore: Send + Sync {
     /// Errors name the place: `NotFound` if the segment was freed, `UnexpectedEof` if bytes are missing, `WouldBlock`
     /// if a non-blocking read would have to wait.
     fn read(&self, position: u64, buf: &mut [u8], mode: ReadMode) -> io::Result<()>;
+
+    /// Hints that a durable range within one segment is about to be read through the page cache.
+    fn will_need(&self, _range: Range<u64>) {}
+
+    /// The segments, if they are files. Only those can be adopted.
+    fn segment_files(&self) -> Option<&SegmentFiles> {
+        None
+    }
 
     /// Bytes of a segment.
     fn segment_size(&self) -> u64;

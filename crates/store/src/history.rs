@@ -98,7 +98,7 @@ impl History {
     }
 
     /// Storage that was released up to this position may be freed.
-    fn horizon(&self) -> u64 {
+    pub(crate) fn horizon(&self) -> u64 {
         match self.checkpoints.first() {
             Some(oldest) => oldest.position,
             None if self.is_on => 0,

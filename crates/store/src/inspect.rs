@@ -11,6 +11,7 @@ pub use crate::recovery::SalvageItem;
 pub use snapshot::SnapshotItem;
 pub use walk::{Damage, LogEnd, LogItem};
 
+use crate::adopted::AdoptedSegments;
 use crate::blob::{BlobStore, FileBlobs};
 use crate::buffer::Pool;
 use crate::error::OpenError;
@@ -83,6 +84,17 @@ impl Folder {
         Runs::new(Arc::clone(&self.runs), Pool::new(4 << 20), None)
     }
 
+    /// The indexes of adopted segments.
+    pub fn adopted(&self) -> AdoptedSegments<'_> {
+        AdoptedSegments::new(&self.files)
+    }
+
+    /// Whether dead batches have been punched out of a segment. Only its index leads to the remaining ones.
+    pub fn has_holes(&self, segment: u64) -> bool {
+        self.adopted().may_have_holes(segment)
+            && self.adopted().holes(segment).is_ok_and(|list| list.is_punched)
+    }
+
     /// The name of a run's file.
     pub fn run_name(number: u64) -> String {
         run_name(number)
@@ -141,7 +153,7 @@ impl Folder {
         fragments::between(self, from, to)
     }
 
-    /// Reads every segment from start to end and passes its items to `visit`, in log order.
+    /// Reads every segment without holes from start to end and passes its items to `visit`, in log order.
     ///
     /// # Errors
     /// The medium fails, or what `visit` returns.
@@ -149,7 +161,13 @@ impl Folder {
         &self,
         visit: &mut dyn FnMut(LogItem<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        walk::walk(&self.files, self.replay_segment(), visit)
+        let segments = self.segments().into_iter().filter(|segment| !self.has_holes(*segment)).collect();
+        let whole = SegmentFiles::new(
+            Arc::clone(&self.medium),
+            self.identity(),
+            &Listing { segments, ..Listing::default() },
+        );
+        walk::walk(&whole, self.replay_segment(), visit)
     }
 
     /// Reads a snapshot from its start to the first damage.

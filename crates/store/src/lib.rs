@@ -20,6 +20,7 @@
 #![forbid(unsafe_code)]
 
 mod access_counts;
+mod adopted;
 mod backoff;
 mod backup;
 mod backup_end;
@@ -49,6 +50,7 @@ mod recovery;
 mod remote;
 mod restore;
 mod runs;
+mod segment_files;
 mod segments;
 mod snapshot;
 mod space_reserve;
@@ -58,6 +60,7 @@ mod stats;
 pub mod testing;
 mod wal;
 
+pub use adopted::{AdoptedSegments, SweepOutcome};
 pub use backoff::IoBackoff;
 pub use backup::{back_up, record_backup_end};
 pub use buffer::JobMemory;

@@ -367,11 +367,8 @@ impl Log {
     /// Frees segments that nothing refers to any more, once all that was appended so far is durable. Segments that a
     /// kept snapshot is replayed from, and later ones, stay. Returns the numbers of those that will be freed.
     pub fn free_segments(&self, numbers: &[u64]) -> Vec<u64> {
-        let store = &self.core.store;
         let state = self.core.lock();
-        // Replay begins in the segment of the byte before the snapshot.
-        let floor = state.snapshots.iter().map(|position| store.segment_of(position.saturating_sub(1))).min();
-        let floor = floor.unwrap_or(0);
+        let floor = state.first_replayed_segment(&*self.core.store);
         let in_use = self.segments();
         let is_freeable = |number: &u64| *number < floor && in_use.binary_search(number).is_ok();
         let segments: Vec<u64> = numbers.iter().copied().filter(is_freeable).collect();

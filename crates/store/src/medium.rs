@@ -86,6 +86,12 @@ pub trait MediumFile: Send + Sync {
     /// Reserves space for `len` bytes from the start, so that writing them cannot fail for lack of space; the size
     /// stays.
     fn allocate(&self, len: u64) -> io::Result<()>;
+    /// Gives back the space that [`MediumFile::allocate`] has reserved beyond the size.
+    fn release_allocation(&self) -> io::Result<()> {
+        Ok(())
+    }
+    /// Hints that `len` bytes from `offset` on will be read soon, so that several ranges can load at once.
+    fn will_need(&self, _offset: u64, _len: u64) {}
     /// Gives back the space of `len` bytes from `offset` on, which read as zeros from now on; the size stays. A medium
     /// that cannot do that does nothing.
     fn punch(&self, _offset: u64, _len: u64) -> io::Result<()> {

@@ -1,6 +1,6 @@
 //! Names of the files in a data folder, and a listing of the folder sorted by kind of file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) const IDENTITY: &str = "identity";
 /// An empty file that marks a data directory whose snapshots and runs are in a bucket.
@@ -35,9 +35,14 @@ pub(crate) fn run_name(number: u64) -> String {
     format!("run-{number:012}")
 }
 
-/// An empty file whose name has a log position: see [`crate::Log::erasure_mark`].
-pub(crate) fn erasure_mark_name(position: u64) -> String {
-    format!("erasing-{position:020}")
+/// The index of the adopted segment with this number.
+pub(crate) fn index_name(segment: u64) -> String {
+    format!("index-{segment:012}")
+}
+
+/// The list of that segment's holes.
+pub(crate) fn holes_name(segment: u64) -> String {
+    format!("holes-{segment:012}")
 }
 
 pub(crate) fn closed_name(position: u64) -> String {
@@ -77,7 +82,8 @@ pub(crate) struct Listing {
     pub(crate) snapshots: BTreeSet<u64>,
     pub(crate) manifests: BTreeSet<u64>,
     pub(crate) runs: BTreeSet<u64>,
-    pub(crate) erasure_marks: BTreeSet<u64>,
+    /// The indexes and the lists of holes, each with the number of its segment.
+    pub(crate) companions: BTreeMap<String, u64>,
     pub(crate) closed_ends: BTreeSet<u64>,
     pub(crate) temporary: Vec<String>,
     pub(crate) identity: bool,
@@ -110,8 +116,8 @@ impl Listing {
                 listing.manifests.insert(found);
             } else if let Some(found) = run_number(&name) {
                 listing.runs.insert(found);
-            } else if let Some(found) = number(&name, "erasing-") {
-                listing.erasure_marks.insert(found);
+            } else if let Some(found) = number(&name, "index-").or_else(|| number(&name, "holes-")) {
+                listing.companions.insert(name, found);
             } else if let Some(found) = number(&name, "closed-") {
                 listing.closed_ends.insert(found);
             }

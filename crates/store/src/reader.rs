@@ -1,5 +1,6 @@
 //! Reads batch bytes: from recent groups in memory, else from ranges that were read ahead, else from the store.
 
+mod adopted;
 mod backlog;
 mod status;
 
@@ -28,11 +29,17 @@ const COPY_THRESHOLD_BYTES: usize = 32 << 10;
 /// A scan of a disk reads at most this many bytes at a time.
 const SCAN_PIECE_BYTES: u64 = 1 << 20;
 
+/// Scattered batches are loaded this many at a time. One by one, each would wait for a round trip to a cloud's volume,
+/// while many more would queue up in front of the log's writes.
+const HINTED_SPANS: usize = 16;
+
 /// What one access reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Span {
     OneBatch,
     SeveralBatches,
+    /// Little, or with much of other partitions in between, whose readers should find that in the page cache.
+    Scattered,
 }
 
 /// Reads durable bytes of the log. Clones share one log.
@@ -96,6 +103,11 @@ impl LogReader {
     /// Bytes of the largest record that the log takes: half a segment.
     pub fn largest_record(&self) -> u64 {
         self.core.store.largest_entry()
+    }
+
+    /// Bytes of a segment.
+    pub fn segment_size(&self) -> u64 {
+        self.core.store.segment_size()
     }
 
     /// Number of the segment that holds `position`.
@@ -179,24 +191,45 @@ impl LogReader {
     /// As [`LogReader::read_all`], but a non-blocking read fails with `WouldBlock` if it would have to wait.
     pub fn read_all_with(&self, ranges: &[(LogPosition, usize)], mode: ReadMode) -> io::Result<Vec<Bytes>> {
         let mut all = Vec::with_capacity(ranges.len());
-        while let Some((position, len)) = ranges.get(all.len()) {
-            let near = match self.recent(*position, *len) {
-                Some(bytes) => {
-                    all.push(bytes);
-                    continue;
-                }
-                None => near(|position| self.core.store.segment_of(position), &ranges[all.len()..]),
-            };
-            match near {
-                [several @ .., (last, last_len)] if !several.is_empty() => {
-                    let span = usize::try_from(last.0 - position.0).unwrap_or(usize::MAX) + last_len;
-                    let bytes = self.read_span(*position, span, mode, Span::SeveralBatches)?;
-                    all.extend(cut(&bytes, position.0, near));
-                }
-                _ => all.push(self.read_span(*position, *len, mode, Span::OneBatch)?),
+        let mut scattered = self.scattered_spans(ranges).fuse();
+        let mut hints = if mode == ReadMode::Blocking { HINTED_SPANS } else { 0 };
+        while let Some(&(position, len)) = ranges.get(all.len()) {
+            if let Some(bytes) = self.recent(position, len) {
+                all.push(bytes);
+                continue;
             }
+            scattered.by_ref().take(hints).for_each(|range| self.core.store.will_need(range));
+            hints = hints.min(1);
+            let near = near(|position| self.core.store.segment_of(position), &ranges[all.len()..]);
+            let (span, range) = self.span_of(near);
+            let bytes = self.read_span(position, (range.end - range.start) as usize, mode, span)?;
+            all.extend(cut(&bytes, position.0, near));
         }
         Ok(all)
+    }
+
+    fn span_of(&self, near: &[(LogPosition, usize)]) -> (Span, Range<u64>) {
+        let start = near.first().map_or(0, |(position, _)| position.0);
+        let end = near.last().map_or(0, |(position, len)| position.0 + *len as u64);
+        let wanted: u64 = near.iter().map(|(_, len)| *len as u64).sum();
+        let is_scattered = end - start < self.core.read_ahead.large || wanted < (end - start) / 3 * 2;
+        let span = match near {
+            _ if is_scattered && self.objects.is_none() => Span::Scattered,
+            [_] => Span::OneBatch,
+            _ => Span::SeveralBatches,
+        };
+        (span, start..end)
+    }
+
+    /// The accesses for these ranges that go through the page cache.
+    fn scattered_spans(&self, mut ranges: &[(LogPosition, usize)]) -> impl Iterator<Item = Range<u64>> {
+        let spans = std::iter::from_fn(move || {
+            // Once a batch is in memory, so are the newer ones.
+            ranges.first().filter(|(position, len)| self.recent(*position, *len).is_none())?;
+            let count = near(|position| self.core.store.segment_of(position), ranges).len();
+            Some(self.span_of(ranges.split_off(..count)?))
+        });
+        spans.filter_map(|(span, range)| (span == Span::Scattered).then_some(range))
     }
 
     /// How many of the leading batches can be read in one round of I/O, which covers one log range and as many data
@@ -291,7 +324,7 @@ impl LogReader {
     fn read_stored(&self, position: u64, len: usize, mode: ReadMode, span: Span) -> io::Result<Bytes> {
         let store = &self.core.store;
         let ahead = &self.core.read_ahead;
-        if (len as u64) < ahead.large {
+        if (len as u64) < ahead.large || span == Span::Scattered {
             return self.read_store(position, len, mode);
         }
         let range = position..position + len as u64;

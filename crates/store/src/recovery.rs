@@ -397,8 +397,6 @@ fn snapshot_state(listing: &Listing, skipped: &[DamagedSnapshot]) -> State {
     let whole = listing.snapshots.iter().rev().filter(|position| !damaged.contains(position));
     let mut state = State::with_snapshots(whole.copied().collect(), damaged);
     state.manifests = listing.manifests.clone();
-    state.stored_erasure_marks = listing.erasure_marks.clone();
-    state.erasure_mark = listing.erasure_marks.last().copied();
     state
 }
 

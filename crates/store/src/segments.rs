@@ -18,12 +18,12 @@
 //! accepted, and not by the writer. On a disk with plenty of space, the first segment is allocated in doubling steps,
 //! so that a small log takes little space.
 
-mod files;
+mod demand;
 mod remnants;
 mod reserve;
 mod window;
 
-pub(crate) use files::SegmentFiles;
+pub(crate) use crate::segment_files::SegmentFiles;
 pub(crate) use window::{FileWindow, SegmentReader};
 
 use crate::error::LogFailure;
@@ -37,6 +37,7 @@ use crate::options::{Durability, Options};
 use crate::space_reserve::Reserves;
 use crate::stalls::StallTimer;
 use crate::stats::LogStats;
+use demand::{CHUNK_BYTES, Demand};
 use ottla_disk_format::{GROUP_CAP, Geometry, align_up};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use remnants::Remnants;
@@ -61,6 +62,7 @@ pub(crate) struct SegmentStore {
     reserver: Mutex<Reserver>,
     remnants: Mutex<Remnants>,
     reserves: Reserves,
+    demand: Mutex<Demand>,
 }
 
 /// How far the log was written.
@@ -93,6 +95,7 @@ impl SegmentStore {
             released: Condvar::new(),
             reserver: Mutex::new(Reserver::new(options.zero_fill)),
             remnants: Mutex::default(),
+            demand: Mutex::default(),
         }
     }
 
@@ -261,6 +264,21 @@ impl GroupStore for SegmentStore {
         self.read_segment(number, buf, offset, mode).map_err(|error| {
             io::Error::new(error.kind(), format!("{} at offset {offset}: {error}", segment_name(number)))
         })
+    }
+
+    fn will_need(&self, range: Range<u64>) {
+        let number = self.segment_of(range.start);
+        let Some(file) = self.files.segment(number).ok().filter(|_| !self.is_memory()) else { return };
+        let wide = self.demand.lock().widen(range);
+        // Pages ahead of the writer would be stale.
+        let end = wide.end.min(self.geometry().end_of(number)).min(self.extent().written);
+        for start in (wide.start.max(self.geometry().start_of(number))..end).step_by(CHUNK_BYTES as usize) {
+            file.will_need(self.geometry().offset_of(start), CHUNK_BYTES.min(end - start));
+        }
+    }
+
+    fn segment_files(&self) -> Option<&SegmentFiles> {
+        Some(&self.files)
     }
 
     fn segment_size(&self) -> u64 {

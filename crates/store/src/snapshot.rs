@@ -13,7 +13,7 @@ pub(crate) use read::{DamagedSnapshot, SnapshotPieces, SnapshotSearch, find_newe
 use crate::blob::{BlobWriter, Existing};
 use crate::error::SnapshotFailure;
 use crate::log_core::LogCore;
-use crate::names::{erasure_mark_name, manifest_name, snapshot_name};
+use crate::names::{manifest_name, snapshot_name};
 use crate::space_reserve::ReserveLoan;
 use ottla_disk_format::history::Checkpoint;
 use ottla_disk_format::record::encode;
@@ -144,25 +144,6 @@ impl Snapshotter {
         self.core.update_bucket().map_err(not_copied)
     }
 
-    /// A replay from the new snapshot does not see the deletions that have raised the mark.
-    fn store_erasure_mark(&self) -> io::Result<()> {
-        let state = self.core.lock();
-        let mark = state.erasure_mark;
-        let stored = state.stored_erasure_marks.clone();
-        drop(state);
-        if let Some(mark) = mark.filter(|mark| !stored.contains(mark)) {
-            let mut file = self.core.blobs.create(&erasure_mark_name(mark))?;
-            file.seal()?;
-            file.publish(Existing::Replace)?;
-            self.core.lock().stored_erasure_marks.insert(mark);
-        }
-        for old in stored.into_iter().filter(|old| Some(*old) != mark) {
-            self.core.lock().stored_erasure_marks.remove(&old);
-            self.core.blobs.delete(&erasure_mark_name(old))?;
-        }
-        Ok(())
-    }
-
     fn delete_old(&self, position: u64) -> Result<(), SnapshotFailure> {
         let old = {
             let mut state = self.core.lock();
@@ -235,7 +216,6 @@ impl SnapshotWriter {
     pub fn finish(&mut self) -> Result<u64, SnapshotFailure> {
         self.snapshotter.wait_until_durable(self.last)?;
         self.complete()?;
-        self.snapshotter.store_erasure_mark().map_err(|source| self.failure(source))?;
         // A checkpoint of this position stays, because it may be whole earlier than this snapshot.
         if !self.snapshotter.core.history.lock().has_checkpoint(self.position) {
             self.blob.publish(Existing::Replace).map_err(|source| self.failure(source))?;

@@ -442,6 +442,11 @@ impl MediumFile for FaultFile {
         Ok(())
     }
 
+    fn release_allocation(&self) -> io::Result<()> {
+        self.medium.step()?.files[self.id].allocated = 0;
+        Ok(())
+    }
+
     fn punch(&self, offset: u64, len: u64) -> io::Result<()> {
         let next = self.medium.steps() + 1;
         let range = offset as usize..offset.saturating_add(len) as usize;

@@ -7,6 +7,7 @@
 //! Each state machine has its own enum of records, in a file of its own. [`LogRecord`] joins them.
 
 mod acl;
+mod adopted;
 mod catalog;
 mod change;
 mod consumer_group;
@@ -26,6 +27,7 @@ mod transaction;
 mod user;
 
 pub use acl::{AclRecord, AclsChanged};
+pub use adopted::AdoptedPlace;
 pub use catalog::{
     BrokerConfigured, CatalogRecord, ClientMetricsConfigured, ClusterCreated, GroupConfigured,
     HiddenTopicRestored, PartitionsAdded, TopicConfigured, TopicCreated, TopicDeleted, TopicHidden,

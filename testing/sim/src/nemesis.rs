@@ -41,6 +41,8 @@ async fn strike(world: &World, random: &mut Random) {
                 (NameEvent::Added, "snapshot-"),
                 (NameEvent::Added, "snapshot-"),
                 (NameEvent::Added, "run-"),
+                (NameEvent::Added, "index-"),
+                (NameEvent::Added, "holes-"),
                 (NameEvent::Removed, "run-"),
                 (NameEvent::Removed, "segment-"),
             ]);

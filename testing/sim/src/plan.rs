@@ -37,6 +37,8 @@ pub(crate) struct Plan {
     runs: u64,
     /// Milliseconds that a part may span.
     part_span: u64,
+    /// Every segment is adopted, and swept soon afterwards.
+    adopts_all: bool,
     /// How many of a thousand occasions to continue a job are skipped, so that the data it reads grows old.
     pub(crate) slow_jobs: u64,
     /// The log begins with transactional ids whose epochs are nearly exhausted.
@@ -204,6 +206,7 @@ impl Plan {
             tail_batches: 1_000_000,
             runs: 128,
             part_span: 604_800_000,
+            adopts_all: false,
             slow_jobs: 0,
             exhausted_epochs: false,
             protocols: &[Protocol::Classic],
@@ -252,6 +255,7 @@ impl Plan {
             3 => self.broker_side_assignment(c),
             4 => (self.crew.share_consumers, self.delivery_limit) = (c.within(2..5), c.pick(&[2, 3, 5])),
             5 if c.per_mille(400) => self.large_batches(c),
+            6 if !self.has_bucket() => self.adoption(c),
             _ => {}
         }
     }
@@ -417,6 +421,18 @@ impl Plan {
         }
     }
 
+    /// Batches that stay in their segments, beside others that are copied or deleted and then punched out.
+    fn adoption(&mut self, c: &mut Random) {
+        self.adopts_all = true;
+        self.segment_size = 64 << 10;
+        self.recent = 0;
+        self.tail_batches = 1_000_000;
+        self.part_span = c.pick(&[500, 604_800_000, 604_800_000]);
+        self.lazy = c.per_mille(300);
+        self.crew.topic_churn = c.within(1..3);
+        self.faults.machine = c.pick(&[None, Some(800), Some(2000)]);
+    }
+
     /// A group whose members are removed in the middle of transactions that last longer than their sessions.
     fn rebalances(&mut self, c: &mut Random) {
         self.partitions = c.within(2..4) as i32;
@@ -494,6 +510,11 @@ impl Plan {
             given.extend(
                 times.map(|(name, millis)| (format!("group.{group_type}.{name}.ms"), millis.to_string())),
             );
+        }
+        if self.adopts_all {
+            given.insert("ottla.adopt.min.batch.bytes".to_owned(), "0".to_owned());
+            given.insert("ottla.erase.delay.ms".to_owned(), "100".to_owned());
+            given.remove("ottla.run.max.bytes");
         }
         if self.has_early_acks() {
             given.insert("ottla.transactions.early.ack.pattern".to_owned(), ".*".to_owned());

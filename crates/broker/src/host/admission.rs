@@ -78,9 +78,6 @@ impl Machine {
             };
             self.erasure.consider(now, context);
         }
-        if let Some(adoptions) = self.rewriter.adoptions.take() {
-            self.step(now, Input::Partitions(PartitionCommand::AdoptBatches(adoptions)));
-        }
         if let Some((job, parts)) = self.rewriter.installs() {
             self.step(now, Input::Partitions(PartitionCommand::InstallParts(parts)));
             if let Some((bytes, took)) = self.rewriter.installed(now, &self.shard, job) {
@@ -100,6 +97,7 @@ impl Machine {
         };
         if self.rewriter.consider(now, &self.shard, &self.log, conditions) {
             self.housekeeping.pin(self.rewriter.planner.pinned_log());
+            self.housekeeping.move_replay_past(self.rewriter.planner.segment_awaiting_snapshots());
         }
         self.admit(now);
     }

@@ -10,7 +10,6 @@
 use super::housekeeping::Housekeeping;
 use ottla_core::Shard;
 use ottla_core::maintenance::{ErasureGoal, Planner};
-use ottla_core::partitions::Deletion;
 use ottla_store::{Log, RecoveryReport};
 use ottla_types::record::{LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
@@ -70,17 +69,14 @@ pub(super) struct ErasureContext<'a> {
 pub(super) struct Erasure {
     /// `None` if erasure is disabled.
     delay: Option<Millis>,
-    /// Segments without adopted batches may contain deleted records up to this position. Set by a deletion, and cleared
-    /// at the end of its turn.
+    /// The log may contain deleted records up to this position. Set by a deletion, and cleared at the end of its turn.
     deleted: Option<LogPosition>,
     request: Option<Request>,
     pass: Option<Pass>,
-    /// A pass has freed all segments before this position, except for those with adopted batches.
+    /// A pass has freed all segments before this position, except for the adopted ones, which are swept instead.
     freed_below: LogPosition,
     /// Maps a run to an upper bound on the original log positions of its batches and those of all lower-numbered runs.
     run_positions: BTreeMap<u64, LogPosition>,
-    /// A deletion has set the log's mark since the last pass began.
-    is_mark_new: bool,
     /// A client or retention has deleted something since the start.
     has_deleted: bool,
     not_before: Millis,
@@ -104,7 +100,6 @@ impl Erasure {
                 .map(|run| (run, recovered.end))
                 .into_iter()
                 .collect(),
-            is_mark_new: false,
             has_deleted: false,
             not_before: Millis(0),
         }
@@ -124,10 +119,7 @@ impl Erasure {
         let originals = deletion.last_run.map_or(LogPosition(0), position_of);
         self.has_deleted = true;
         self.deleted = self.deleted.max(Some(if deletion.touches_tail { log.end() } else { originals }));
-        if let mark @ Some(_) = mark_of(shard, deletion, originals) {
-            self.is_mark_new = true;
-            log.set_erasure_mark(log.erasure_mark().max(mark));
-        }
+        self.deleted = self.deleted.max(deletion.last_in_log);
     }
 
     fn note_run(&mut self, log: &Log, run: u64) {
@@ -152,12 +144,10 @@ impl Erasure {
         self.deleted.is_some() || self.deadline().is_some_and(|deadline| deadline <= now)
     }
 
-    /// Call this before the rewriter continues, so that it adopts nothing from a segment that must be freed.
     pub(super) fn consider(&mut self, now: Millis, mut context: ErasureContext<'_>) {
         let Some(delay) = self.delay else { return };
         if let Some(position) = self.deleted.take() {
             let end = LogPosition(position.0.next_multiple_of(context.log.segment_size()));
-            context.planner.adopt_nothing_before(end);
             let tail = (end > self.freed_below).then_some(end);
             self.add_request(Request { due: now.after(delay), tail });
         }
@@ -192,18 +182,19 @@ impl Erasure {
         match pass.stage {
             Stage::EndingSegment if pass.tail.is_some_and(|tail| !log.advance_to(tail)) => {}
             Stage::EndingSegment => {
-                self.is_mark_new = false;
                 context.planner.begin_erasure(
                     now,
                     ErasureGoal {
                         tail_below: pass.tail,
                         objects: pass.tail.iter().flat_map(|_| partitions.objects()).collect(),
-                        last_adopted: log.erasure_mark().map(|mark| log.segment_of(mark)),
                     },
                 );
                 pass.stage = Stage::Rewriting;
             }
             Stage::Rewriting => {
+                if context.planner.segment_awaiting_snapshots().is_some() {
+                    context.housekeeping.look_for_dead_segments();
+                }
                 if let Some(has_succeeded) = context.planner.take_erasure_outcome() {
                     let segment = log.segment_of(LogPosition(log.durable().0.saturating_sub(1)));
                     pass.stage = Stage::Freeing { below: LogPosition(segment * size), next_snapshot: now };
@@ -237,9 +228,6 @@ impl Erasure {
             return self.add_request(Request { due, tail: pass.tail });
         }
         self.freed_below = self.freed_below.max(pass.tail.unwrap_or(self.freed_below));
-        if !self.is_mark_new {
-            log.set_erasure_mark(None);
-        }
         if self.has_deleted && log.keeps_history() {
             tracing::info!(
                 "erasure pass complete: records deleted before it began remain only in the history"
@@ -248,12 +236,4 @@ impl Erasure {
             tracing::info!("erasure pass complete: records deleted before it began have been erased");
         }
     }
-}
-
-/// The position up to which segments with adopted batches may contain the deleted records. Such segments also still
-/// hold the original of every batch that was copied out of them. The originals of the deleted parts precede
-/// `originals`.
-pub(super) fn mark_of(shard: &Shard, deletion: Deletion, originals: LogPosition) -> Option<LogPosition> {
-    let has_originals = deletion.last_run.is_some() && shard.partitions().adopted().batches > 0;
-    deletion.among_adopted.max(has_originals.then_some(originals))
 }

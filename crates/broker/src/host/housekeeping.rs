@@ -82,6 +82,8 @@ pub(super) struct Housekeeping {
     waiting: Vec<oneshot::Sender<()>>,
     /// The ranges of the log that a job reads.
     pinned: Vec<Range<LogPosition>>,
+    /// A sweep waits until no replay needs this segment, so it causes snapshots as a dead segment does.
+    awaited: Option<u64>,
     /// The next snapshot becomes a checkpoint of the history.
     wants_checkpoint: bool,
     history_time: HistoryTime,
@@ -117,6 +119,7 @@ impl Housekeeping {
             position,
             waiting: Vec::new(),
             pinned: Vec::new(),
+            awaited: None,
             wants_checkpoint: false,
             history_time: HistoryTime::default(),
             commands,
@@ -169,6 +172,16 @@ impl Housekeeping {
         self.pinned = reads;
     }
 
+    /// Sets the segment that a sweep wants both snapshots to be past.
+    pub(super) fn move_replay_past(&mut self, segment: Option<u64>) {
+        self.deleted |= segment > self.awaited;
+        self.awaited = segment;
+    }
+
+    fn blocks_sweep(&self, log: &Log) -> bool {
+        self.awaited.is_some_and(|segment| segment >= log.reader().first_replayed_segment())
+    }
+
     /// Keeps the reserve large enough for the two snapshots needed to free segments, plus a third that replaces the
     /// older one. The last snapshot already occupies part of that space. Once batches fill more than a segment, a
     /// second reserve leaves room to copy the live batches out of one segment.
@@ -176,7 +189,7 @@ impl Housekeeping {
         if log.durable() >= self.reserve_due {
             self.reserve_due = LogPosition(log.durable().0 + RESERVE_INTERVAL_BYTES);
             let in_segments =
-                Tail::of(shard.partitions(), log.end()).bytes + shard.partitions().adopted().bytes;
+                Tail::of(shard.partitions(), log.end()).bytes + shard.partitions().adopted_bytes();
             log.reserve_for_snapshots(3 * shard.snapshot_bytes().max(self.size) - self.size);
             // The gap between the thresholds keeps the reserve from being created and released with every flush.
             if in_segments > log.segment_size() / 4 * 5 {
@@ -205,7 +218,7 @@ impl Housekeeping {
             slots: self.inherited_slots + log.written_slots().saturating_sub(self.slots_before),
             since_snapshot,
             since_batch,
-            adopted_batches: shard.partitions().adopted().batches,
+            unindexed_batches: shard.partitions().unindexed().batches,
         };
         let is_due = self.wants_checkpoint || progress.is_due(self.when);
         self.next_look.take_if(|next| *next <= now || is_due);
@@ -233,6 +246,7 @@ impl Housekeeping {
         let dead = self.dead_segments(shard, log, log.end());
         // Segments that precede both retained snapshots can be freed without a new one.
         let remaining = dead.len() - if is_large(self.size) { free(log, &dead) } else { 0 };
+        let remaining = remaining + usize::from(self.blocks_sweep(log));
         // On a large disk, dead segments can grow far beyond the free space at which space counts as scarce.
         let exceeds_free_space =
             || log.reader().free_space().is_ok_and(|bytes| bytes < remaining as u64 * log.segment_size());
@@ -324,7 +338,7 @@ impl Housekeeping {
     /// this schedules a snapshot to release them.
     fn free_dead_segments(&mut self, purpose: Purpose, shard: &Shard, log: &Log) {
         let dead = self.dead_segments(shard, log, self.position);
-        if free(log, &dead) == dead.len() || purpose == Purpose::Unpinning {
+        if (free(log, &dead) == dead.len() && !self.blocks_sweep(log)) || purpose == Purpose::Unpinning {
             return;
         }
         // Leave a second large snapshot to the schedule. Also, without reserved space an empty group would block on the

@@ -93,7 +93,7 @@ pub(super) fn prepare(
     let metrics = Arc::new(Metrics::new());
     let settings = Arc::new(LiveSettings::new(&shard));
     let history = HistoryTimer::new(now(), &shard, &log, options.log.is_offline);
-    let rewriter = Rewriter::new(now(), &shard, &log, Arc::clone(&metrics), mailbox.clone())?;
+    let rewriter = Rewriter::new(now(), &shard, &log, &recovered, Arc::clone(&metrics), mailbox.clone())?;
     let mut machine = Machine {
         metrics: Arc::clone(&metrics),
         settings: Arc::clone(&settings),

@@ -46,6 +46,7 @@ impl<'a> PastState<'a> {
         let needed = NeededStorage {
             log: &|from, to| shard.partitions().needs_log(from, to),
             runs: shard.partitions().runs().map(|(run, _)| run).collect(),
+            adopted: shard.partitions().adopted_segments().collect(),
         };
         let mut copy = history.copy(position, &needed, Arc::clone(&target))?;
         let fenced = fence_clients(&mut shard, &mut copy.log, time, 0)?;

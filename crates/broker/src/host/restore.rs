@@ -3,6 +3,7 @@
 use super::replica::{record_position, replay};
 use super::rewrite::write_runs;
 use ottla_core::config::Settings;
+use ottla_core::maintenance::Task;
 use ottla_core::partitions::{PartitionCommand, TailPlan};
 use ottla_core::{Effect, Effects, Input, Shard};
 use ottla_store::{Callbacks, DataObjects, Log, Medium, OpenError, Options};
@@ -27,7 +28,8 @@ pub fn import_data_objects(folder: Arc<dyn Medium>, objects: Arc<DataObjects>) -
     while !shard.plan_tail(&mut plan, usize::MAX) {}
     let reader = log.reader().with_data_objects(objects);
     let buffer = shard.catalog().settings().rewrite_buffer;
-    let parts = write_runs(reader, &plan.ranges, buffer).map_err(|error| failed(error.to_string()))?;
+    let parts =
+        write_runs(reader, Task::Tail(plan.ranges), buffer).map_err(|error| failed(error.to_string()))?;
     let mut effects = Effects::default();
     shard.step(Millis(0), Input::Partitions(PartitionCommand::InstallParts(parts)), &mut effects);
     for effect in effects.drain() {

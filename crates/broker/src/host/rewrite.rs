@@ -7,6 +7,7 @@
 //!
 //! Partitions take over a run when it is durable. What it replaces is released when the record that says so is.
 
+mod adopted;
 mod assignment;
 mod compact;
 mod error;
@@ -35,11 +36,10 @@ use crate::Metrics;
 use crate::observe::metrics::JobMetrics;
 use object_sweep::ObjectSweep;
 use ottla_core::Shard;
-use ottla_core::maintenance::{Action, Conditions, JobId, JobKind, Planner, Storage, Tail};
-use ottla_core::partitions::AdoptBatches;
-use ottla_store::{Log, LogReader, OpenError, Runs};
-use ottla_types::Millis;
+use ottla_core::maintenance::{Action, Conditions, JobId, JobKind, Planner, ReplayBounds, Storage, Tail};
+use ottla_store::{Log, LogReader, OpenError, RecoveryReport, Runs};
 use ottla_types::record::{LogRecord, PartitionRecord};
+use ottla_types::{LogPosition, Millis};
 use outside_runs::check_batches_exist;
 use pace::Pace;
 use running::RunningJob;
@@ -57,8 +57,6 @@ pub(super) struct Rewriter {
     jobs: BTreeMap<JobId, RunningJob>,
     /// The ranges that partitions have accepted since [`Rewriter::installs`] was last called.
     accepted: usize,
-    /// Batches of the last plan that stay in their segments.
-    pub(super) adoptions: Option<AdoptBatches>,
     /// The most threads that share a job.
     max_shares: usize,
     runs: Runs,
@@ -80,6 +78,7 @@ impl Rewriter {
         now: Millis,
         shard: &Shard,
         log: &Log,
+        recovered: &RecoveryReport,
         metrics: Arc<Metrics>,
         commands: Mailbox,
     ) -> Result<Rewriter, OpenError> {
@@ -94,11 +93,12 @@ impl Rewriter {
             );
         }
         let storage = Storage { segment_bytes: log.segment_size(), has_bucket: log.reader().has_bucket() };
+        let is_new_log = recovered.snapshot.is_none() && recovered.records == 0;
+        let replayed = if is_new_log { LogPosition(0) } else { recovered.end };
         Ok(Rewriter {
-            planner: Planner::new(now, shard, storage),
+            planner: Planner::new(now, shard, storage, replayed),
             jobs: BTreeMap::new(),
             accepted: 0,
-            adoptions: None,
             max_shares: shard.catalog().settings().threads().rewrite,
             reader: log.reader(),
             object_sweep: ObjectSweep::new(shard),
@@ -124,9 +124,15 @@ impl Rewriter {
         self.pace.set_hurried(self.planner.tail_bound().level(tail) > HURRY_LEVEL);
         self.metrics.tail_bytes.set(tail.bytes);
         self.metrics.tail_batches.set(tail.batches);
-        self.metrics.adopted_bytes.set(shard.partitions().adopted().bytes);
+        self.metrics.adopted_bytes.set(shard.partitions().adopted_bytes());
         if self.object_sweep.is_due(now) && !self.planner.is_flushing() {
             self.object_sweep.sweep(now, shard, log);
+        }
+        if self.planner.deadline() <= now {
+            self.planner.set_replay_bounds(ReplayBounds {
+                first_segment: self.reader.first_replayed_segment(),
+                history_start: self.reader.history_start(),
+            });
         }
         let mut actions = Vec::new();
         if !self.planner.poll(now, shard, conditions, &mut actions) {
@@ -148,10 +154,6 @@ impl Rewriter {
         for action in actions {
             match action {
                 Action::Start(job) => self.start(now, *job),
-                Action::Adopt(adoptions) => {
-                    self.adoptions = Some(adoptions);
-                    self.request_turn();
-                }
                 Action::RemoveRuns(runs) => self.runs.remove(&runs),
                 Action::Punch(run, range) => self.runs.punch(run, range),
                 Action::Continue => self.request_turn(),

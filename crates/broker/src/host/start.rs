@@ -1,7 +1,6 @@
 //! Starts a host with threads: opens the log, and puts the state machine with a clock into its lock.
 
 use super::clock::{Clock, SkippedTime};
-use super::erasure::mark_of;
 use super::lock::{self, FollowUp, MachineLock, Run};
 use super::machine::{HostOptions, Machine, OpenLogFn, Ready, prepare};
 use super::mailbox::Wakeup;
@@ -9,7 +8,7 @@ use super::replica::replay;
 use super::{Host, RoleEnd};
 use crate::observe::serial_time::TurnMeter;
 use ottla_core::Shard;
-use ottla_store::{Location, Log, LogReader, OpenError, Options, RecoveryReport, ReplayItem};
+use ottla_store::{Location, Log, LogReader, OpenError, Options, RecoveryReport};
 use ottla_types::Millis;
 use std::io;
 use std::sync::Arc;
@@ -108,17 +107,7 @@ pub fn start_ahead(
 /// Opens the log at a location and replays it into a shard.
 pub(super) fn open_at(location: Location, options: Options) -> impl OpenLogFn {
     move |shard: &mut Shard, callbacks| {
-        let mut erasure_mark = None;
-        let open = Log::open(location, options, callbacks, &mut |item| {
-            if let ReplayItem::Entry(at, record) = &item
-                && let Some(deletion) = shard.partitions().deletion(shard.catalog(), record)
-            {
-                erasure_mark = erasure_mark.max(mark_of(shard, deletion, at.position));
-            }
-            replay(shard, &item);
-        })?;
-        open.log.set_erasure_mark(erasure_mark.max(open.log.erasure_mark()));
-        Ok(open)
+        Log::open(location, options, callbacks, &mut |item| replay(shard, &item))
     }
 }
 

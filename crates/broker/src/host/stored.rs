@@ -1,5 +1,9 @@
 //! Reads the bytes of stored batches: from memory directly, from the disk on a blocking thread.
 
+mod adopted;
+
+pub(super) use adopted::check_batch;
+
 use bytes::Bytes;
 use ottla_core::catalog::LEADER_EPOCH;
 use ottla_core::partitions::{ReadPlan, Source};
@@ -76,10 +80,10 @@ pub(crate) async fn find_time(reader: &LogReader, source: Source, time: Millis) 
     let driven = reader.is_driven();
     let reader = reader.clone();
     let find = move || match source {
-        Source::Batch(StoredBatch { place: BatchPlace::Log { position, size }, .. }) => {
-            reader.read(position, size as usize).map(Some)
+        Source::Batch(batch) => Ok(read_batches(&reader, &[&batch], ReadMode::Blocking)?.pop()),
+        Source::Part { part, from, to } if part.adopted().is_some() => {
+            adopted::find_time(&reader, &part, time, from, to)
         }
-        Source::Batch(batch) => Ok(read_objects(&reader, &[&batch], ReadMode::Blocking)?.pop()),
         Source::Part { part, from, to } => {
             let found = reader.runs().find_time(&part, time, from, to)?;
             Ok(found.map(|batch| batch.bytes))
@@ -183,6 +187,9 @@ impl PlanReader {
                     let bytes = found.clone().or_else(|| read.next()).ok_or(io::ErrorKind::InvalidData)?;
                     self.push(bytes, batch.base_offset, batch.last_offset)
                 }
+                Source::Part { part, from, to } if part.adopted().is_some() => {
+                    self.adopted_part(part, *from, *to, mode)?
+                }
                 Source::Part { part, from, to } => self.part(part, *from, *to, mode)?,
             };
             if !more {
@@ -254,7 +261,14 @@ fn recent(reader: &LogReader, source: &Source) -> Option<Bytes> {
 }
 
 /// The bytes of each batch as clients see it, wherever it is stored.
-pub(crate) fn read_batches(
+fn read_batches(reader: &LogReader, batches: &[&StoredBatch], mode: ReadMode) -> io::Result<Vec<Bytes>> {
+    let all = read_unchecked(reader, batches, mode)?;
+    adopted::check_not_punched(reader, batches, &all)?;
+    Ok(all)
+}
+
+/// Like [`read_batches`], for a job that has pinned the batches.
+pub(super) fn read_unchecked(
     reader: &LogReader,
     batches: &[&StoredBatch],
     mode: ReadMode,

@@ -135,18 +135,45 @@ fn with_adopted_segments(gone_bytes: usize) -> World {
     let mut world = world(&[("ottla.adopt.min.batch.bytes", "4000")]);
     fill(&mut world, 6, &[(GONE, gone_bytes), (KEPT, LARGE), (KEPT, LARGE), (KEPT, LARGE), (KEPT, LARGE)]);
     fill(&mut world, 100, &[(KEPT, LARGE)]);
-    assert!(world.driven.shard().partitions().adopted().batches > 60);
+    assert!(world.driven.shard().partitions().adopted_bytes() > 60 * LARGE as u64);
     world
 }
 
 #[test]
-fn a_topic_leaves_segments_with_adopted_batches_and_later_segments_stay() {
+fn a_topic_leaves_adopted_segments_and_its_neighbours_stay_in_place() {
     // Small batches were rewritten from those segments, and large ones were adopted.
     for gone_bytes in [100, LARGE] {
         let mut world = with_adopted_segments(gone_bytes);
+        let position = world.position_of(KEPT, 12);
         world.delete(GONE);
         assert_erased(&mut world, &[]);
-        assert!(world.driven.shard().partitions().adopted().batches > 20);
+        assert_eq!(world.position_of(KEPT, 12), position);
+    }
+}
+
+#[test]
+fn records_leave_an_adopted_part_that_stays() {
+    let mut world = world(&[("ottla.adopt.min.batch.bytes", "4000")]);
+    fill(&mut world, 10, &[(GONE, LARGE + 1), (KEPT, LARGE)]);
+    fill(&mut world, 30, &[(GONE, LARGE), (KEPT, LARGE)]);
+    world.position_of(GONE, 9);
+    world.delete_before(GONE, 10);
+    assert_erased(&mut world, &[LARGE]);
+}
+
+#[test]
+fn records_that_were_deleted_from_the_tail_leave_a_segment_that_is_adopted_later() {
+    for restarts in [false, true] {
+        let mut world = world(&[("ottla.adopt.min.batch.bytes", "4000")]);
+        fill(&mut world, 9, &[(KEPT, LARGE)]);
+        fill(&mut world, 1, &[(GONE, 100), (KEPT, LARGE)]);
+        world.delete(GONE);
+        if restarts {
+            world.restart(true);
+        }
+        fill(&mut world, 30, &[(KEPT, LARGE)]);
+        assert_eq!(world.files("index-000000000001").is_empty(), restarts);
+        assert_erased(&mut world, &[]);
     }
 }
 

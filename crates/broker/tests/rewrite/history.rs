@@ -1,5 +1,6 @@
 //! With `ottla.history.ms`, each instant of the window can be restored, and storage is freed after it.
 
+use crate::rewrite::adopted_files::damaged_files;
 use crate::rewrite::erasure::values_in_files;
 use crate::rewrite::world::{SEGMENT, World, at, options, poll};
 use ottla_broker::host::{self, PastState, RestorePoint, Timeline, TimelineError};
@@ -92,6 +93,32 @@ fn restarts_within_the_window_do_not_postpone_the_erasure() {
     }
     assert_eq!(values_in_files(&world, GONE), [0; 0]);
     world.check();
+}
+
+#[test]
+fn adopted_batches_are_punched_out_only_after_the_window() {
+    let mut world = World::new(&[(KEY, &format!("{WINDOW}000")), ("ottla.adopt.min.batch.bytes", "4000")]);
+    [GONE, KEPT].into_iter().for_each(|topic| world.create(topic, &[]));
+    for topic in [GONE, KEPT].repeat(45) {
+        world.produce(topic, 7000).unwrap();
+    }
+    let batches = world.batches(at(GONE));
+    let before = make_mistake(&mut world);
+    for life in 1..=UNTIL_ERASED / 60 + 2 {
+        world.restart(true);
+        world.run(60);
+        if life == 4 {
+            let mut copy = restore(&world, before).unwrap();
+            copy.run(60);
+            assert_eq!(copy.batches(at(GONE)), batches);
+        }
+    }
+    assert_eq!(values_in_files(&world, GONE), [0; 0]);
+    let now = present(&world);
+    world.run(2);
+    let copy = restore(&world, now).unwrap();
+    assert!(!copy.files("holes-").is_empty() && damaged_files(&copy).is_empty());
+    assert_eq!(copy.batches(at(KEPT)), world.batches(at(KEPT)));
 }
 
 #[test]

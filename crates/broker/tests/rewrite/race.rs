@@ -13,6 +13,8 @@ use std::pin::Pin;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex, split};
 
 const VERSION: i16 = 16;
+/// Adopted batches would never move.
+const COPYING: (&str, &str) = ("ottla.adopt.max.batches", "0");
 
 /// A connection whose broker side advances only when the test polls it.
 struct Fetch {
@@ -96,7 +98,7 @@ fn produce_until_gone(world: &mut World, kind: &str) {
 
 #[tokio::test(start_paused = true)]
 async fn a_fetch_plans_again_if_its_segment_was_freed() {
-    let mut world = World::new(&[]);
+    let mut world = World::new(&[COPYING]);
     world.create(1, &[]);
     world.produce(1, 10_000).unwrap();
     let fetch = Fetch::planned(&mut world, 1);
@@ -106,7 +108,7 @@ async fn a_fetch_plans_again_if_its_segment_was_freed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_fetch_plans_again_if_its_run_was_removed() {
-    let mut world = World::new(&[("ottla.runs.max", "2")]);
+    let mut world = World::new(&[COPYING, ("ottla.runs.max", "2")]);
     world.create(1, &[]);
     while world.files("run-").is_empty() {
         world.produce(1, 10_000).unwrap();

@@ -7,12 +7,12 @@ use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
 use ottla_core::maintenance::JobKind;
 use ottla_core::partitions::{DeleteRecords, Produce, ProduceBatch};
-use ottla_core::partitions::{Isolation, Source};
+use ottla_core::partitions::{Isolation, ReadPlan, Source};
 use ottla_core::transactions::TransactionCheck;
 use ottla_core::transactions::{EndTxn, InitProducerId};
 use ottla_store::Options;
 use ottla_store::testing::FaultMedium;
-use ottla_types::record::BatchPlace;
+use ottla_types::record::{BatchPlace, StoredBatch};
 use ottla_types::{
     BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId, TopicPartition,
 };
@@ -246,12 +246,15 @@ impl World {
         let plan = state.read(state.log_start(), u64::MAX, true, Isolation::Uncommitted).unwrap();
         let reader = self.driven.reader();
         let mut all = Vec::new();
-        for source in plan.sources {
+        for &source in &plan.sources {
             match source {
                 Source::Batch(batch) => {
                     if let BatchPlace::Log { position, size } = batch.place {
                         all.push(reader.read(position, size as usize).unwrap());
                     }
+                }
+                Source::Part { part, .. } if part.adopted().is_some() => {
+                    all.extend(self.read(&ReadPlan { sources: vec![source], ..plan.clone() }).unwrap());
                 }
                 Source::Part { part, from, to } => {
                     let mut scan = reader.runs().scan(&part).unwrap();
@@ -264,6 +267,29 @@ impl World {
             }
         }
         all
+    }
+
+    pub(crate) fn plan(&self, partition: TopicPartition, offset: i64, max_bytes: u64) -> ReadPlan {
+        let state = self.driven.shard().partitions().get(partition).unwrap();
+        state.read(Offset(offset), max_bytes, true, Isolation::Uncommitted).unwrap()
+    }
+
+    pub(crate) fn read(&self, plan: &ReadPlan) -> std::io::Result<Vec<Bytes>> {
+        poll(&mut pin!(self.driven.read(plan))).unwrap()
+    }
+
+    /// Where an adopted batch is in the log.
+    pub(crate) fn position_of(&self, topic: u8, offset: i64) -> u64 {
+        let Source::Part { part, from, .. } = self.plan(at(topic), offset, 1).sources[0] else {
+            panic!("it is in the tail")
+        };
+        let mut range = None;
+        let mut first = |batch: StoredBatch| {
+            range = batch.log_range();
+            false
+        };
+        self.driven.reader().adopted().unwrap().visit_part(&part, from, &mut first).unwrap();
+        range.unwrap().start
     }
 
     /// Files of a kind, by name, with their sizes.

@@ -182,7 +182,9 @@ fn lock(folder: &Path) -> Result<DiskMedium, Failure> {
 }
 
 fn copy(import: &BucketImport, shard: &mut Shard) -> Result<(), Failure> {
-    let in_segments: u64 = shard.partitions().iter().map(|(_, partition)| partition.tail_bytes()).sum();
+    let in_runs: u64 = shard.partitions().runs().map(|(_, live)| live.bytes).sum();
+    let in_segments =
+        shard.partitions().iter().map(|(_, partition)| partition.bytes()).sum::<u64>() - in_runs;
     let progress = Progress::bytes("copying", Some(import.run_bytes().map_err(unfinished)? + in_segments));
     let advance = |bytes| progress.advance(bytes);
     import.copy_runs(&advance).map_err(unfinished)?;

@@ -244,15 +244,15 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         "ottla.adopt.max.batches",
         Kind::Int(0, i32::MAX),
         "1000000",
-        "the maximum number of large batches that stay in the log instead of being rewritten into runs; each \
-         uses 32 bytes of memory",
+        "the number of in-memory index entries at which the broker stops adopting batches; one entry covers \
+         up to 64 MiB of them, and 0 turns adoption off",
     ),
     fixed(
         "ottla.adopt.min.batch.bytes",
         Kind::Long(0, i64::MAX),
         "65536",
-        "the average size at which a partition's batches count as large; an eighth of this is enough if they \
-         are contiguous in the log",
+        "the average size at which a partition's batches stay in the log instead of being copied into runs; \
+         an eighth of this is enough for a busy partition, and 0 adopts even mostly empty segments",
     ),
     fixed(
         "ottla.bucket.delete.delay.ms",

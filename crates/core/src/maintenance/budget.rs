@@ -56,6 +56,9 @@ impl Budget {
 
     /// Adds a part that is read together with its neighbours. Returns false if it does not fit.
     pub(super) fn admit(&mut self, part: &RunPart) -> bool {
+        if let Some(place) = part.adopted() {
+            return self.charge(part.bytes, place.segments().count() as u64);
+        }
         let round = self.cost.bytes / self.read_bytes.max(1);
         let end = part.directory + u64::from(part.pages) * PAGE_BYTES;
         let requests = match self.last_reads.insert(part.run, LastRead { round, end }) {

@@ -17,6 +17,8 @@ use std::collections::BTreeSet;
 
 /// A copy is given up after this many failures in a row, so that it does not hold up the copies behind it.
 const MAX_FAILURES: u32 = 5;
+/// Adopted parts count as small up to this fraction of a segment.
+const ABSORBED_PER_SEGMENT: u64 = 32;
 
 /// The parts that one job copies.
 #[derive(Debug)]
@@ -41,6 +43,9 @@ impl Slice {
             if context.runs.is_damaged(PartPlace::of(part)) {
                 continue;
             }
+            if let Some(range) = ranges.last_mut().filter(|range| range.partition == at) {
+                absorb_adopted(context, range, partition, index, &mut budget);
+            }
             if !budget.admit(part) {
                 return Slice { ranges, cost: budget.cost(), next: Some(PartKey::of(at, part)) };
             }
@@ -56,6 +61,32 @@ impl Slice {
             }
         }
         Slice { ranges, cost: budget.cost(), next: None }
+    }
+}
+
+/// Adds the adopted parts between the range and the part at `index`, if they are small. Otherwise a partition that is
+/// adopted only now and then would keep all its small parts.
+fn absorb_adopted(
+    context: &Context<'_>,
+    range: &mut MergeRange,
+    partition: &Partition,
+    index: usize,
+    budget: &mut Budget,
+) {
+    let mut bytes = 0;
+    let is_small = |part: &&RunPart| {
+        bytes += part.bytes;
+        part.adopted().is_some()
+            && bytes <= context.limits.storage.segment_bytes / ABSORBED_PER_SEGMENT
+            && !context.runs.is_damaged(PartPlace::of(part))
+    };
+    let count = partition.parts()[..index].iter().rev().take_while(is_small).count();
+    for between in index - count..index {
+        let part = &partition.parts()[between];
+        if !continues(context, range, partition, between) || !budget.admit(part) {
+            return;
+        }
+        range.parts.push(*part);
     }
 }
 

@@ -1,16 +1,17 @@
 //! The erasure lane: the jobs of a pass, which move live batches out of the files that hold deleted ones.
 //!
 //! ```text
-//!   earlier jobs end ──▶ tail ──▶ adopted batches ──▶ parts that begin before their partition ──▶ disk: holes
-//!                                                                                             └─▶ bucket: copies
+//!   earlier jobs end ──▶ tail ──▶ parts that begin before their partition ──▶ sweeps ──▶ disk: holes in runs
+//!                                                                                    └─▶ bucket: copies of runs
 //! ```
 
-use super::adopted::AdoptedLane;
 use super::context::{Context, PlannedJob};
 use super::copy::{RunCopy, copy_of_neighbours};
 use super::flush::FlushLane;
 use super::holes::plan_search;
 use super::job::{JobId, JobReport, PartPlace, Task};
+use super::sweeps::SweepLane;
+use super::unindexed::UnindexedLane;
 use crate::partitions::{MergeRange, Partition};
 use crate::shard::Shard;
 use ottla_types::record::RunPart;
@@ -20,15 +21,13 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What a pass copies in a bucket for the sake of expired records whose grace period has not ended, in bytes.
 const EARLY_COPY_BYTES: u64 = 16 << 20;
 
-/// The storage outside of runs that must lose its live batches.
+/// The part of the tail that must be flushed.
 #[derive(Debug, Default)]
 pub struct ErasureGoal {
     /// The end of a segment, up to which the log is durable.
     pub tail_below: Option<LogPosition>,
     /// Data objects.
     pub objects: BTreeSet<u64>,
-    /// The segments with adopted batches up to this one.
-    pub last_adopted: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -37,6 +36,7 @@ enum Stage {
     Idle,
     Log(ErasureGoal),
     Trim(Vec<TopicPartition>),
+    Sweeps,
     Runs(BTreeSet<u64>),
     Done,
 }
@@ -97,45 +97,32 @@ impl ErasureLane {
         &mut self,
         context: &mut Context<'_>,
         flush: &mut FlushLane,
-        adopted: &mut AdoptedLane,
+        unindexed: &UnindexedLane,
+        sweeps: &mut SweepLane,
     ) -> Option<PlannedJob> {
         if matches!(self.stage, Stage::Idle | Stage::Done) || !context.has_reached(self.not_before) {
             return None;
         }
         // Each stage either plans a job, waits, or hands over to the next one.
-        let job = self
-            .plan_log(context, flush, adopted)
-            .or_else(|| self.plan_trim(context))
-            .or_else(|| self.plan_runs(context))?;
+        self.await_flush(context, flush, unindexed);
+        let job = self.plan_trim(context, sweeps).or_else(|| {
+            self.await_sweeps(context, sweeps);
+            self.plan_runs(context)
+        })?;
         let rate = context.shard.catalog().settings().erase_bytes_per_second;
         self.not_before = context.now.after(Millis((job.cost.bytes * 1000 / rate.max(1)) as i64));
         Some(job)
     }
 
-    fn plan_log(
-        &mut self,
-        context: &mut Context<'_>,
-        flush: &mut FlushLane,
-        adopted: &mut AdoptedLane,
-    ) -> Option<PlannedJob> {
-        let Stage::Log(goal) = &self.stage else { return None };
+    fn await_flush(&mut self, context: &Context<'_>, flush: &mut FlushLane, unindexed: &UnindexedLane) {
+        let Stage::Log(goal) = &self.stage else { return };
         flush.for_erasure = None;
         if let Some(below) = tail_to_flush(context, goal).filter(|_| !self.has_failed) {
             // The job that is running may already cover it.
             flush.for_erasure = (!flush.is_running).then_some(below);
-            return None;
+        } else if self.has_failed || unindexed.next_segment(context.shard).is_none() {
+            self.stage = Stage::Trim(self.untrimmed(context.shard));
         }
-        if let Some(last) = goal.last_adopted.filter(|_| !self.has_failed) {
-            if adopted.is_busy {
-                return None;
-            }
-            let ranges = adopted.ranges_through(context, last);
-            if !ranges.is_empty() {
-                return adopted.job(context, ranges);
-            }
-        }
-        self.stage = Stage::Trim(self.untrimmed(context.shard));
-        None
     }
 
     fn untrimmed(&mut self, shard: &Shard) -> Vec<TopicPartition> {
@@ -145,7 +132,7 @@ impl ErasureLane {
         self.trimmed.iter().filter(|(at, start)| before.get(at) != Some(start)).map(|(at, _)| *at).collect()
     }
 
-    fn plan_trim(&mut self, context: &mut Context<'_>) -> Option<PlannedJob> {
+    fn plan_trim(&mut self, context: &mut Context<'_>, sweeps: &mut SweepLane) -> Option<PlannedJob> {
         let Stage::Trim(partitions) = &mut self.stage else { return None };
         let mut budget = context.budget();
         let mut ranges = Vec::new();
@@ -160,7 +147,8 @@ impl ErasureLane {
             }
             examined += 1;
         }
-        let runs = ranges.iter().map(|range| range.parts[0].run).collect();
+        let runs =
+            ranges.iter().map(|range| range.parts[0].run).filter(|run| *run != RunPart::NO_RUN).collect();
         if !context.can_claim(&runs) {
             return None;
         }
@@ -169,11 +157,20 @@ impl ErasureLane {
             ranges.sort_by_key(|range| range.class);
             return Some(PlannedJob { task: Task::Merge(ranges), cost: budget.cost(), runs });
         }
+        sweeps.begin_erasure(context.now);
+        context.wake_at(context.now);
+        self.stage = Stage::Sweeps;
+        None
+    }
+
+    fn await_sweeps(&mut self, context: &Context<'_>, sweeps: &SweepLane) {
+        let Stage::Sweeps = self.stage else { return };
+        let outcome = sweeps.erasure_outcome();
+        self.has_failed |= outcome == Some(false);
         // Only the survey shows which runs lost parts before the start.
-        if context.runs.unsurveyed.is_empty() {
+        if (outcome.is_some() || self.has_failed) && context.runs.unsurveyed.is_empty() {
             self.stage = Stage::Runs(self.runs_to_erase(context));
         }
-        None
     }
 
     /// In a bucket, erasing a part means copying the rest of its run. That is done at once for what a client has
@@ -227,7 +224,7 @@ impl ErasureLane {
         }
     }
 
-    /// The pass does not wait for a flush that fails.
+    /// The pass does not wait for a flush or a migration that fails.
     pub(super) fn note_failed_flush(&mut self) {
         self.has_failed |= matches!(self.stage, Stage::Log(_));
     }

@@ -2,11 +2,12 @@
 //!
 //! No other lane reads the tail. Compaction and erasure ask this lane to flush what they need.
 
+use super::adopter::Adopter;
 use super::context::{Context, PlannedJob};
 use super::job::{Action, JobReport};
 use super::limits::{Conditions, Limits, RETRY_DELAY};
 use super::tail_bound::Tail;
-use crate::partitions::{AdoptionLimits, Partitions, TailPlan};
+use crate::partitions::{Partitions, TailPlan};
 use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
 use std::ops::Range;
 
@@ -33,8 +34,9 @@ pub(super) struct FlushLane {
     /// The last job has failed, so there is no telling when the tail will have room.
     pub(super) is_stuck: bool,
     pub(super) paused_until: Option<Millis>,
-    /// No batch before this position is adopted, because erasure has to free its segment.
-    pub(super) adopts_from: LogPosition,
+    pub(super) adopter: Adopter,
+    /// The last job was an adoption, which may have left nothing to copy.
+    has_adopted: bool,
     /// Erasure waits for a flush up to this position.
     pub(super) for_erasure: Option<LogPosition>,
     /// Compaction waits for a flush of these partitions, each up to and including an offset.
@@ -151,37 +153,23 @@ impl FlushLane {
         // The next job continues behind this one, or the last partitions might never have their turn.
         self.plan = plan.remainder();
         context.wake_at(context.now);
-        if plan.ranges.is_empty() && !plan.is_remainder() {
+        let follows_adoption = std::mem::take(&mut self.has_adopted);
+        if plan.ranges.is_empty() && !plan.is_remainder() && !follows_adoption {
             // Positions are rounded, so the tail can seem to be due although it is not.
             self.paused_until = Some(context.now.after(SHORT_PAUSE));
         }
-        self.adopt(context, &mut plan, actions);
-        if fit_into_memory(context, &mut plan) {
+        let must_free = context.conditions.is_scarce && frees_space(shard.partitions(), &context.conditions);
+        if !must_free && let Some(adoption) = self.adopter.plan(context, &plan) {
+            self.unfinished.get_or_insert(plan.below);
+            self.has_adopted = true;
+            return Some(adoption.into_job());
+        }
+        let chance = self.adopter.next_chance(context, &plan).filter(|_| !must_free);
+        let is_cut = chance.is_some_and(|start| plan.keep_before(start));
+        if fit_into_memory(context, &mut plan) || is_cut {
             self.unfinished.get_or_insert(plan.below);
         }
         context.tail_job(plan.ranges)
-    }
-
-    fn adopt(&mut self, context: &Context<'_>, plan: &mut TailPlan, actions: &mut Vec<Action>) {
-        let partitions = context.shard.partitions();
-        // In a bucket, each adopted batch would cost every reader a request. An archive must empty its disk.
-        if context.limits.storage.has_bucket
-            || partitions.oldest_live().is_some_and(|oldest| oldest < self.adopts_from)
-        {
-            return;
-        }
-        let settings = context.shard.catalog().settings();
-        let adoptions = plan.adopt(AdoptionLimits {
-            min_batch_bytes: settings.adopt_min_batch_bytes,
-            adopted_batches: partitions.adopted().batches,
-            max_batches: settings.adopt_max_batches,
-            segment_bytes: context.limits.storage.segment_bytes as u32,
-        });
-        if !adoptions.0.is_empty() {
-            // Their records end this pause. If the log refuses those, the same plan must not follow at once.
-            self.pause(context.now);
-            actions.push(Action::Adopt(adoptions));
-        }
     }
 
     pub(super) fn finish_job(&mut self, now: Millis, report: Option<&JobReport>) {
@@ -192,15 +180,11 @@ impl FlushLane {
             self.unfinished = None;
         }
         match report {
-            None => self.pause(now),
+            None => self.paused_until = Some(now.after(RETRY_DELAY)),
             // Its records were deleted meanwhile, or the log has refused them and would do so again.
             Some(report) if report.installed == 0 => self.paused_until = Some(now.after(SHORT_PAUSE)),
             Some(_) => {}
         }
-    }
-
-    fn pause(&mut self, now: Millis) {
-        self.paused_until = Some(now.after(RETRY_DELAY));
     }
 }
 

@@ -1,9 +1,10 @@
 //! What the planner asks the host to do, and what the host reports back.
 
 use super::budget::JobCost;
+use super::limits::Limits;
 use crate::compaction::{Compactable, PassState};
-use crate::partitions::{AdoptBatches, MergeRange, TailRange};
-use ottla_types::record::{BatchPlace, RunPart};
+use crate::partitions::{Install, MergeRange, TailRange};
+use ottla_types::record::{RunPart, StoredBatch};
 use ottla_types::{LogPosition, Millis, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,8 +14,6 @@ use std::ops::Range;
 pub enum Action {
     /// Run the job, install its parts, and then call [`super::Planner::finish`].
     Start(Box<Job>),
-    /// Submit these adoptions before the next poll.
-    Adopt(AdoptBatches),
     /// Remove these runs once the log is durable up to its present end.
     RemoveRuns(Vec<u64>),
     /// Free a range of a run once the log is durable up to its present end.
@@ -30,7 +29,7 @@ pub struct JobId(pub u64);
 /// The purpose of a job, as metrics show it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum JobKind {
-    /// Moves the tail of the log into runs.
+    /// Adopts the tail of the log, or copies it into runs.
     Flush,
     /// Joins small parts into larger ones.
     Merge,
@@ -72,6 +71,10 @@ pub struct Job {
 pub enum Task {
     /// Copy batches from the log or from data objects into runs.
     Tail(Vec<TailRange>),
+    /// Write the index of a segment.
+    Adopt(Adoption),
+    /// Punch holes where an adopted segment has dead batches.
+    Sweep(Sweep),
     /// Copy parts into new runs.
     Merge(Vec<MergeRange>),
     /// Make a whole compaction pass over each partition.
@@ -87,15 +90,67 @@ pub enum Task {
 }
 
 impl Task {
-    /// The range of the log that the task reads, if any.
-    pub(super) fn log_range(&self) -> Option<Range<LogPosition>> {
-        let Task::Tail(ranges) = self else { return None };
-        let spans = ranges.iter().flat_map(|range| &range.batches).filter_map(|batch| match batch.place {
-            BatchPlace::Log { position, size } => Some(position..LogPosition(position.0 + u64::from(size))),
-            BatchPlace::Object { .. } | BatchPlace::Marker(_) => None,
-        });
-        spans.reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))
+    /// The range of the log that the task depends on, if any.
+    pub(super) fn log_range(&self, limits: &Limits) -> Option<Range<LogPosition>> {
+        let of_part = |part: &RunPart| part.adopted().map(|place| place.start.0..place.end.0);
+        match self {
+            Task::Tail(ranges) => {
+                hull(ranges.iter().flat_map(|range| &range.batches).filter_map(StoredBatch::log_range))
+            }
+            Task::Merge(ranges) => hull(ranges.iter().flat_map(|range| &range.parts).filter_map(of_part)),
+            Task::Adopt(adoption) => {
+                hull(adoption.installs.iter().flat_map(|install| &install.parts).filter_map(of_part))
+            }
+            Task::Sweep(sweep) => Some(limits.segment(sweep.segment)),
+            Task::Compact(_)
+            | Task::CollectKeys(_)
+            | Task::Clean(_)
+            | Task::Survey(_)
+            | Task::FindDeadParts(_) => None,
+        }
     }
+}
+
+fn hull(ranges: impl Iterator<Item = Range<u64>>) -> Option<Range<LogPosition>> {
+    let all = ranges.reduce(|all, one| all.start.min(one.start)..all.end.max(one.end))?;
+    Some(LogPosition(all.start)..LogPosition(all.end))
+}
+
+/// The content of a segment's index, and the parts to install once that is durable.
+#[derive(Debug, Default)]
+pub struct Adoption {
+    /// The segment's number.
+    pub segment: u64,
+    /// The batches and markers that it adds to each part, by the start of the part.
+    pub batches: BTreeMap<LogPosition, Vec<StoredBatch>>,
+    /// The positions of all its other batches, in order. Neighbours form one range.
+    pub others: Vec<Range<u64>>,
+    /// The new and the grown parts.
+    pub installs: Vec<Install>,
+}
+
+/// What has to stay in an adopted segment.
+#[derive(Debug)]
+pub struct Sweep {
+    /// The segment's number.
+    pub segment: u64,
+    /// The start of each live part that spans it.
+    pub live: BTreeSet<LogPosition>,
+    /// No state from this position on refers to any other batch in it.
+    pub position: LogPosition,
+}
+
+/// The result of [`Task::Sweep`].
+#[derive(Clone, Copy, Debug)]
+pub struct SweptSegment {
+    /// The segment's number.
+    pub segment: u64,
+    /// The bytes of its live batches.
+    pub live_bytes: u64,
+    /// Its length up to the end of its last batch, live or not.
+    pub used_bytes: u64,
+    /// If the history keeps some dead batches: the position at which the first of them were released.
+    pub kept_since: Option<LogPosition>,
 }
 
 /// Compaction passes that fit into one job.
@@ -176,6 +231,8 @@ pub struct JobReport {
     pub uncleanable: BTreeSet<TopicPartition>,
     /// See [`Task::FindDeadParts`].
     pub dead: Vec<DeadRanges>,
+    /// See [`Task::Sweep`]; none if the sweep has to wait, for example for a backup.
+    pub swept: Option<SweptSegment>,
     /// See [`CompactionStep::state`]; none if the step could not be done.
     pub pass: Option<PassState>,
 }

@@ -1,15 +1,17 @@
 //! All lanes, and the queue in which those other than the flush take turns.
 
-use super::adopted::AdoptedLane;
 use super::compaction::CompactionLane;
 use super::context::{Context, PlannedJob};
 use super::erasure::ErasureLane;
+use super::evacuation::EvacuationLane;
 use super::flush::FlushLane;
 use super::holes::{plan_search, plan_survey};
-use super::job::{JobId, JobKind, JobReport};
-use super::limits::RETRY_DELAY;
+use super::job::{JobFailure, JobId, JobKind, JobReport};
+use super::limits::{Limits, RETRY_DELAY};
 use super::merge::MergeLane;
 use super::reclaim::ReclaimLane;
+use super::sweeps::SweepLane;
+use super::unindexed::UnindexedLane;
 use ottla_types::{LogPosition, Millis};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -20,7 +22,9 @@ pub(super) enum Lane {
     Survey,
     Holes,
     Reclaim,
-    Adopted,
+    Unindexed,
+    Evacuation,
+    Sweep,
     Merge,
     Compaction,
     Erasure,
@@ -30,7 +34,9 @@ impl Lane {
     pub(super) fn kind(self) -> JobKind {
         match self {
             Lane::Flush => JobKind::Flush,
-            Lane::Survey | Lane::Holes | Lane::Reclaim | Lane::Adopted => JobKind::Reclaim,
+            Lane::Survey | Lane::Holes | Lane::Reclaim | Lane::Unindexed | Lane::Evacuation | Lane::Sweep => {
+                JobKind::Reclaim
+            }
             Lane::Merge => JobKind::Merge,
             Lane::Compaction => JobKind::Compaction,
             Lane::Erasure => JobKind::Erasure,
@@ -54,12 +60,14 @@ pub(super) struct RunningJob {
 pub(super) struct Lanes {
     pub(super) flush: FlushLane,
     pub(super) reclaim: ReclaimLane,
-    pub(super) adopted: AdoptedLane,
+    unindexed: UnindexedLane,
+    pub(super) evacuation: EvacuationLane,
+    pub(super) sweeps: SweepLane,
     pub(super) merge: MergeLane,
     pub(super) compaction: CompactionLane,
     pub(super) erasure: ErasureLane,
     /// A lane that starts a job goes to the back, so every lane with work gets a slot within one round.
-    queue: [Lane; 7],
+    queue: [Lane; 9],
     paused_until: BTreeMap<Lane, Millis>,
 }
 
@@ -68,7 +76,9 @@ impl Lanes {
         Lanes {
             flush: FlushLane::default(),
             reclaim: ReclaimLane::default(),
-            adopted: AdoptedLane::default(),
+            unindexed: UnindexedLane::default(),
+            evacuation: EvacuationLane::default(),
+            sweeps: SweepLane::default(),
             merge: MergeLane::default(),
             compaction: CompactionLane::default(),
             erasure: ErasureLane::default(),
@@ -76,7 +86,9 @@ impl Lanes {
                 Lane::Survey,
                 Lane::Holes,
                 Lane::Reclaim,
-                Lane::Adopted,
+                Lane::Unindexed,
+                Lane::Evacuation,
+                Lane::Sweep,
                 Lane::Merge,
                 Lane::Compaction,
                 Lane::Erasure,
@@ -105,11 +117,18 @@ impl Lanes {
                 Lane::Survey => plan_survey(context),
                 Lane::Holes => plan_search(context, &mut self.reclaim.punchable),
                 Lane::Reclaim => self.reclaim.plan(context),
-                Lane::Adopted => self.adopted.plan(context),
+                Lane::Unindexed => self.unindexed.plan(context),
+                Lane::Evacuation => self.evacuation.plan(context),
+                Lane::Sweep => {
+                    let pinned = self.pinned_log(running);
+                    self.sweeps.plan(context, &pinned, &mut self.evacuation)
+                }
                 Lane::Merge => self.merge.plan(context, id),
                 Lane::Compaction => self.compaction.plan(context, &mut self.flush),
                 Lane::Erasure if running.keys().any(|id| *id < self.erasure.first_job) => None,
-                Lane::Erasure => self.erasure.plan(context, &mut self.flush, &mut self.adopted),
+                Lane::Erasure => {
+                    self.erasure.plan(context, &mut self.flush, &self.unindexed, &mut self.sweeps)
+                }
             };
             if let Some(job) = job {
                 self.queue[index..].rotate_left(1);
@@ -119,9 +138,25 @@ impl Lanes {
         None
     }
 
-    /// Gives a lane the report of its job, or none if the job has failed. A failure pauses that lane only.
-    pub(super) fn finish_job(&mut self, now: Millis, lane: Lane, id: JobId, report: Option<JobReport>) {
-        if report.is_none() {
+    /// The ranges of the log that running jobs and the unfinished plan of a flush depend on.
+    pub(super) fn pinned_log(&self, running: &BTreeMap<JobId, RunningJob>) -> Vec<Range<LogPosition>> {
+        running.values().filter_map(|job| job.log_range.clone()).chain(self.flush.planned_range()).collect()
+    }
+
+    /// Gives a lane the outcome of its job. A failure pauses that lane only.
+    pub(super) fn finish_job(
+        &mut self,
+        now: Millis,
+        limits: &Limits,
+        lane: Lane,
+        id: JobId,
+        outcome: Result<JobReport, JobFailure>,
+    ) {
+        if let Err(failure) = outcome {
+            if lane == Lane::Unindexed {
+                self.unindexed.note_failure(limits, failure);
+                self.erasure.note_failed_flush();
+            }
             match lane {
                 Lane::Flush => self.erasure.note_failed_flush(),
                 // A failed merge backs off individually, without pausing the lane.
@@ -129,13 +164,20 @@ impl Lanes {
                 _ => _ = self.paused_until.insert(lane, now.after(RETRY_DELAY)),
             }
         }
+        let report = outcome.as_ref().ok();
         match lane {
-            Lane::Flush => self.flush.finish_job(now, report.as_ref()),
-            Lane::Survey | Lane::Holes | Lane::Adopted => {}
-            Lane::Reclaim => self.reclaim.finish_job(now, report.as_ref()),
-            Lane::Merge => self.merge.finish_job(now, id, report.as_ref()),
-            Lane::Compaction => self.compaction.finish_job(report),
-            Lane::Erasure => self.erasure.finish_job(now, report.as_ref()),
+            Lane::Flush => self.flush.finish_job(now, report),
+            Lane::Survey | Lane::Holes | Lane::Unindexed | Lane::Evacuation => {}
+            Lane::Sweep => {
+                if let Some(swept) = report.and_then(|report| report.swept.as_ref()) {
+                    self.evacuation.note_sweep(now, swept);
+                }
+                self.sweeps.finish_job(now, outcome.as_ref());
+            }
+            Lane::Reclaim => self.reclaim.finish_job(now, report),
+            Lane::Merge => self.merge.finish_job(now, id, report),
+            Lane::Compaction => self.compaction.finish_job(outcome.ok()),
+            Lane::Erasure => self.erasure.finish_job(now, report),
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::tail_bound::TailBound;
 use crate::config::Settings;
 use ottla_types::{LogPosition, Millis};
+use std::ops::Range;
 
 /// How long a lane pauses after a job has failed, or when the disk has no room for its next job.
 pub(super) const RETRY_DELAY: Millis = Millis(5000);
@@ -39,6 +40,15 @@ pub struct Conditions {
     pub is_scarce: bool,
     /// The history keeps the input of every job, so no copy frees space.
     pub keeps_history: bool,
+}
+
+/// How much of the log may still be replayed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ReplayBounds {
+    /// A start reads no groups of earlier segments.
+    pub first_segment: u64,
+    /// No earlier state can be restored. Without a history, this is the largest position.
+    pub history_start: LogPosition,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -82,6 +92,12 @@ impl Limits {
     pub(super) fn end_of_flush(&self, oldest: LogPosition) -> LogPosition {
         let enough = self.segment_start(oldest).0.saturating_add(self.flush_bytes);
         LogPosition(enough.next_multiple_of(self.storage.segment_bytes))
+    }
+
+    /// The positions in a segment.
+    pub(super) fn segment(&self, number: u64) -> Range<LogPosition> {
+        let size = self.storage.segment_bytes;
+        LogPosition(number * size)..LogPosition((number + 1) * size)
     }
 
     pub(super) fn segment_start(&self, position: LogPosition) -> LogPosition {

@@ -1,11 +1,12 @@
 //! The planner as the host sees it: it watches records, starts jobs, and takes their reports.
 
+use super::adopter::Adopter;
 use super::classes::Classes;
 use super::context::{Context, PlannedJob};
 use super::erasure::ErasureGoal;
 use super::job::{Action, Job, JobFailure, JobId, JobKind, JobReport, Task};
 use super::lanes::{Lane, Lanes, RunningJob};
-use super::limits::{Conditions, Limits, Storage};
+use super::limits::{Conditions, Limits, ReplayBounds, Storage};
 use super::run_table::RunTable;
 use super::tail_bound::{Tail, TailBound};
 use super::windows::Generation;
@@ -39,8 +40,8 @@ pub struct Planner {
 }
 
 impl Planner {
-    /// A planner for the runs that the shard refers to.
-    pub fn new(now: Millis, shard: &Shard, storage: Storage) -> Planner {
+    /// A planner for the storage that the shard refers to. All batches so far, live or not, lie before `replayed`.
+    pub fn new(now: Millis, shard: &Shard, storage: Storage, replayed: LogPosition) -> Planner {
         let limits = Limits::new(shard.catalog().settings(), storage);
         let classes = Classes::default();
         let mut runs = RunTable::default();
@@ -52,11 +53,16 @@ impl Planner {
             runs.insert(shard, &classes, run, generation);
             runs.enqueue(shard, run, generation);
         }
+        let mut lanes = Lanes::new();
+        lanes.flush.adopter = Adopter::new(&limits, replayed);
+        for segment in shard.partitions().adopted_segments() {
+            lanes.sweeps.note_loss(segment..segment + 1);
+        }
         Planner {
             limits,
             classes,
             runs,
-            lanes: Lanes::new(),
+            lanes,
             running: BTreeMap::new(),
             next_job: JobId(0),
             next_poll: now,
@@ -75,6 +81,13 @@ impl Planner {
     fn note_change(&mut self, now: Millis, shard: &Shard, record: &LogRecord, is_retention: bool) {
         match record {
             LogRecord::Partitions(PartitionRecord::PartsInstalled(installed)) => {
+                if let Some(place) = installed.parts.last().and_then(|part| part.adopted()) {
+                    // The other batches of the new segment will be dead once they have been copied.
+                    let end = place.segments().end;
+                    self.lanes.sweeps.note_loss(end - 1..end);
+                    self.lanes.evacuation.is_settled = false;
+                    return;
+                }
                 return self.note_losses(
                     now,
                     shard,
@@ -82,7 +95,6 @@ impl Planner {
                     installed.from..installed.to.plus(1),
                 );
             }
-            LogRecord::Partitions(PartitionRecord::BatchesAdopted(_)) => self.lanes.flush.paused_until = None,
             LogRecord::Partitions(PartitionRecord::LogStartMoved(moved)) => {
                 self.has_deleted = true;
                 if !is_retention && !shard.import().is_unfinished() {
@@ -105,21 +117,28 @@ impl Planner {
                     );
                 }
             }
-            LogRecord::Catalog(CatalogRecord::TopicConfigured(_) | CatalogRecord::BrokerConfigured(_)) => {}
+            LogRecord::Catalog(CatalogRecord::TopicConfigured(_) | CatalogRecord::BrokerConfigured(_)) => {
+                self.lanes.evacuation.is_settled = false;
+            }
             _ => return,
         }
-        self.lanes.adopted.is_settled = false;
         self.next_poll = self.next_poll.min(now.after(SETTLE_DELAY));
     }
 
-    /// A partition releases the parts that end within `offsets`.
+    /// A partition releases the parts and batches that end within `offsets`.
     fn note_losses(&mut self, now: Millis, shard: &Shard, at: TopicPartition, offsets: Range<Offset>) {
         let Some(partition) = shard.partitions().stored(at) else { return };
         for part in
             partition.parts_from(offsets.start).iter().take_while(|part| part.last_offset < offsets.end)
         {
-            self.runs.note_loss(now, at.topic, part);
+            if let Some(place) = part.adopted() {
+                self.lanes.sweeps.note_loss(place.segments());
+                self.runs.forget_damage(part);
+            } else {
+                self.runs.note_loss(now, at.topic, part);
+            }
         }
+        self.lanes.flush.adopter.note_departures(&self.limits, partition, &offsets);
     }
 
     /// When [`Planner::poll`] should be called even if nothing else happens.
@@ -222,7 +241,7 @@ impl Planner {
             lane,
             runs,
             copies_batches: matches!(task, Task::Tail(_)),
-            log_range: task.log_range(),
+            log_range: task.log_range(&self.limits),
             reserved_bytes: if reserves { cost.bytes } else { 0 },
         };
         self.running.insert(id, running);
@@ -239,18 +258,14 @@ impl Planner {
         now: Millis,
         shard: &Shard,
         id: JobId,
-        outcome: Result<JobReport, JobFailure>,
+        mut outcome: Result<JobReport, JobFailure>,
     ) -> Vec<Action> {
         let mut actions = Vec::new();
         debug_check!(self.running.contains_key(&id), "{id:?} is not running");
         let Some(job) = self.running.remove(&id) else { return actions };
         self.next_poll = now;
         self.runs.release(&job.runs);
-        if job.copies_batches && job.lane != Lane::Flush {
-            self.lanes.adopted.finish_job(&self.limits, outcome.as_ref().err().copied());
-        }
-        let mut report = outcome.ok();
-        if let Some(report) = &mut report {
+        if let Ok(report) = &mut outcome {
             self.add_runs(now, shard, &job, report);
             for place in &report.damaged {
                 self.runs.quarantine(*place);
@@ -259,7 +274,7 @@ impl Planner {
                 holes::punch(shard, &mut self.runs, dead, &mut actions);
             }
         }
-        self.lanes.finish_job(now, job.lane, id, report);
+        self.lanes.finish_job(now, &self.limits, job.lane, id, outcome);
         actions
     }
 
@@ -270,7 +285,7 @@ impl Planner {
         let generation = inherited.unwrap_or(Generation { level: 0, flushed: now, sequence });
         for &run in report.runs.keys() {
             self.runs.insert(shard, &self.classes, run, generation);
-            if job.copies_batches {
+            if job.copies_batches || job.lane == Lane::Evacuation {
                 self.runs.enqueue(shard, run, generation);
             }
         }
@@ -298,13 +313,17 @@ impl Planner {
 
     /// The ranges of the log that jobs read. They must not be freed.
     pub fn pinned_log(&self) -> Vec<Range<LogPosition>> {
-        let running = self.running.values().filter_map(|job| job.log_range.clone());
-        running.chain(self.lanes.flush.planned_range()).collect()
+        self.lanes.pinned_log(&self.running)
     }
 
-    /// Keeps the batches before `position` from being adopted, because erasure will have to free their segments.
-    pub fn adopt_nothing_before(&mut self, position: LogPosition) {
-        self.lanes.flush.adopts_from = self.lanes.flush.adopts_from.max(position);
+    /// Call this before a poll at or after the [deadline](Planner::deadline).
+    pub fn set_replay_bounds(&mut self, bounds: ReplayBounds) {
+        self.lanes.sweeps.bounds = bounds;
+    }
+
+    /// The newest segment that cannot be swept until both snapshots are past it.
+    pub fn segment_awaiting_snapshots(&self) -> Option<u64> {
+        self.lanes.sweeps.blocked_by_replay
     }
 
     /// Begins the jobs of an erasure pass, which covers all deletions so far. The last pass must have ended.

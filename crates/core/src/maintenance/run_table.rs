@@ -145,6 +145,11 @@ impl RunTable {
         }
     }
 
+    /// An adopted part has no run whose removal would end its quarantine.
+    pub(super) fn forget_damage(&mut self, part: &RunPart) {
+        self.damaged.remove(&PartPlace::of(part));
+    }
+
     pub(super) fn is_damaged(&self, place: PartPlace) -> bool {
         self.damaged.contains(&place)
     }

@@ -6,7 +6,7 @@ use ottla_types::record::{BatchPlace, StoredBatch};
 pub(super) const MARKER_BYTES: u32 = 78;
 
 /// The size of a batch in bytes. A marker counts although its bytes are made only when it is read.
-pub(crate) fn size(batch: &StoredBatch) -> u32 {
+pub fn size(batch: &StoredBatch) -> u32 {
     match batch.place {
         BatchPlace::Log { size, .. } | BatchPlace::Object { size, .. } => size,
         BatchPlace::Marker(_) => MARKER_BYTES,

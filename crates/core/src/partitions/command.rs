@@ -1,7 +1,7 @@
 //! The commands for partitions, their replies, and why they are refused.
 
+use super::InstallParts;
 use super::producer::ProducerRefusal;
-use super::{AdoptBatches, InstallParts};
 use crate::catalog::TopicRef;
 use crate::effect::Ticket;
 use crate::memory::NO_MEMORY;
@@ -22,8 +22,6 @@ pub enum PartitionCommand {
     DeleteRecords(DeleteRecords, Ticket<DeleteRecordsReply>),
     /// See [`InstallParts`]. It has no reply: the host itself sends it.
     InstallParts(InstallParts),
-    /// See [`AdoptBatches`]. It has no reply either.
-    AdoptBatches(AdoptBatches),
 }
 
 /// Appends batches, one for each partition.

@@ -39,7 +39,7 @@ impl Partitions {
 
     /// A generous estimate of the bytes that batches, parts, producers and aborted transactions take in a snapshot.
     pub(crate) fn snapshot_bytes(&self) -> u64 {
-        (self.tail_entries() + self.adopted().batches) * BATCH_BYTES + self.index_bytes as u64 / 2
+        (self.tail_entries() + self.unindexed().batches) * BATCH_BYTES + self.index_bytes as u64 / 2
     }
 }
 
@@ -58,8 +58,8 @@ impl PartitionImage {
         for parts in index.parts().chunks(ROW) {
             first.push(PartitionRecord::PartsRestored(PartsRestored { partition, parts: parts.to_vec() }));
         }
-        if index.has_adopted() {
-            let end = index.adopted_end;
+        if index.has_unindexed() {
+            let end = index.unindexed_end;
             first.push(PartitionRecord::BatchesAdopted(BatchesAdopted { partition, end, segment_bytes }));
         }
         let batches = in_rows(index.into_tail().into_batches())

@@ -1,8 +1,8 @@
-//! The index of a partition, from offsets to batches. Parts of runs and adopted batches come first, in any mix, and
+//! The index of a partition, from offsets to batches. Parts and unindexed batches come first, in any mix, and
 //! then the batches of the tail.
 //!
 //! ```text
-//!   log start                                   adopted end                  next offset
+//!   log start                                  unindexed end                 next offset
 //!      ├── part ──┼ batch ┼ batch ┼── part ──┼ batch ┼── part ──┼ batch ┼ batch ┤
 //! ```
 
@@ -34,20 +34,22 @@ pub enum Source {
 pub(crate) struct ReleasedData {
     pub(super) parts: Vec<RunPart>,
     pub(super) batches: Vec<StoredBatch>,
-    /// Those of the batches that end before it were adopted.
-    pub(super) adopted_end: Offset,
+    /// Those of the batches that end before it were unindexed.
+    pub(super) unindexed_end: Offset,
 }
 
 /// The batches of a partition in offset order. A clone shares the lists.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Index {
     parts: PartList,
-    /// The adopted batches, and the tail.
+    /// The unindexed batches, and the tail.
     tail: Tail,
-    /// The batches before this offset are adopted.
-    pub(super) adopted_end: Offset,
+    /// The batches before this offset are unindexed.
+    pub(super) unindexed_end: Offset,
     /// Bytes of the parts.
     bytes: u64,
+    /// How many of the parts are adopted.
+    pub(super) adopted_parts: u32,
 }
 
 impl Index {
@@ -77,10 +79,10 @@ impl Index {
         self.parts().get(first..).unwrap_or_default()
     }
 
-    /// Whether an adopted batch is still readable.
-    pub(super) fn has_adopted(&self) -> bool {
-        self.adopted_end > Offset(0)
-            && self.tail.iter().next().is_some_and(|batch| batch.last_offset < self.adopted_end)
+    /// Whether an unindexed batch is still readable.
+    pub(super) fn has_unindexed(&self) -> bool {
+        self.unindexed_end > Offset(0)
+            && self.tail.iter().next().is_some_and(|batch| batch.last_offset < self.unindexed_end)
     }
 
     /// The parts and batches in order, from the one that holds `from`, or else follows it. `to` is the end of a part's
@@ -118,7 +120,11 @@ impl Index {
     pub(super) fn drop_below(&mut self, offset: Offset) -> ReleasedData {
         let count = self.parts().partition_point(|part| part.last_offset < offset);
         let parts = self.replace_parts(0..count, &[]);
-        ReleasedData { parts, batches: self.tail.remove(Offset(0), offset), adopted_end: self.adopted_end }
+        ReleasedData {
+            parts,
+            batches: self.tail.remove(Offset(0), offset),
+            unindexed_end: self.unindexed_end,
+        }
     }
 
     /// Whether a range can be replaced by these parts: it cuts no part and no batch, no batch of the tail lies before
@@ -137,7 +143,7 @@ impl Index {
             parts.iter().all(|part| installed.from <= part.base_offset && part.last_offset <= installed.to)
         );
         let batches = self.tail.remove(installed.from, installed.to.plus(1));
-        Some(ReleasedData { parts, batches, adopted_end: self.adopted_end })
+        Some(ReleasedData { parts, batches, unindexed_end: self.unindexed_end })
     }
 
     /// The parts that a range holds.
@@ -148,7 +154,7 @@ impl Index {
         let begins_before = |searched: Offset, limit: Offset| {
             self.tail.from(searched).next().is_some_and(|batch| batch.base_offset < limit)
         };
-        let before = begins_before(self.adopted_end.min(*from), *from);
+        let before = begins_before(self.unindexed_end.min(*from), *from);
         let cut = begins_before(to.plus(1), to.plus(1));
         let whole = self.parts().get(first..end)?.iter().all(inside) && !before && !cut;
         (from <= to && whole).then_some(first..end)
@@ -162,6 +168,8 @@ impl Index {
     fn replace_parts(&mut self, range: Range<usize>, new: &[RunPart]) -> Vec<RunPart> {
         let old = self.parts.replace(range, new);
         self.bytes = self.bytes + bytes(new) - bytes(&old);
+        let adopted = |parts: &[RunPart]| parts.iter().filter_map(RunPart::adopted).count() as u32;
+        self.adopted_parts = self.adopted_parts + adopted(new) - adopted(&old);
         debug_check!(self.parts().len() > 1 || self.bytes == bytes(self.parts()));
         old
     }
@@ -172,7 +180,7 @@ impl Index {
         ReleasedData {
             parts: self.parts().to_vec(),
             batches: self.tail.iter().collect(),
-            adopted_end: self.adopted_end,
+            unindexed_end: self.unindexed_end,
         }
     }
 }

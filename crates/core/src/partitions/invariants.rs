@@ -29,6 +29,7 @@ impl Partitions {
         }
         debug_check_eq!(self.index_bytes, index_bytes);
         debug_check_eq!(self.list_bytes, list_bytes);
+        self.check_adopted();
     }
 
     pub(crate) fn check_decision(&self, record: &PartitionRecord) {

@@ -1,4 +1,4 @@
-//! The storage that holds readable batches outside of runs: ranges of the log, and data objects.
+//! The storage that holds readable batches outside of parts: ranges of the log, and data objects.
 
 use super::batch_size::size;
 use ottla_types::record::{BatchPlace, StoredBatch};
@@ -40,45 +40,45 @@ impl Sums {
     }
 }
 
-/// Where the batches of all partitions are that are not in runs.
+/// Where the batches of all partitions are that are not in parts.
 #[derive(Debug, Default)]
 pub(super) struct LiveBytes {
     /// Batches of the tail in each slice of the log.
     slices: Sums,
     /// Batches in each data object.
     objects: Sums,
-    /// Bytes of adopted batches in each segment.
+    /// Bytes of unindexed batches in each segment.
     segments: Sums,
-    /// Known from the first adoption on.
+    /// Known from the first unindexed batch on.
     pub(super) segment_bytes: u32,
     pub(super) tail_entries: u64,
     pub(super) tail_bytes: u64,
     pub(super) object_bytes: u64,
-    pub(super) adopted: BatchTotals,
+    pub(super) unindexed: BatchTotals,
 }
 
 impl LiveBytes {
-    /// Adds a batch of a partition whose batches before `adopted_end` are adopted.
-    pub(super) fn add(&mut self, batch: &StoredBatch, adopted_end: Offset) {
-        self.count(batch, batch.last_offset < adopted_end, 1);
+    /// Adds a batch of a partition whose batches before `unindexed_end` are unindexed.
+    pub(super) fn add(&mut self, batch: &StoredBatch, unindexed_end: Offset) {
+        self.count(batch, batch.last_offset < unindexed_end, 1);
     }
 
     /// The inverse of [`LiveBytes::add`].
-    pub(super) fn remove(&mut self, batch: &StoredBatch, adopted_end: Offset) {
-        self.count(batch, batch.last_offset < adopted_end, -1);
+    pub(super) fn remove(&mut self, batch: &StoredBatch, unindexed_end: Offset) {
+        self.count(batch, batch.last_offset < unindexed_end, -1);
     }
 
-    fn count(&mut self, batch: &StoredBatch, is_adopted: bool, sign: i64) {
+    fn count(&mut self, batch: &StoredBatch, is_unindexed: bool, sign: i64) {
         let bytes = sign * i64::from(size(batch));
         let change = |sum: &mut u64, amount| *sum = sum.saturating_add_signed(amount);
-        if is_adopted {
-            change(&mut self.adopted.batches, sign);
-            change(&mut self.adopted.bytes, bytes);
+        if is_unindexed {
+            change(&mut self.unindexed.batches, sign);
+            change(&mut self.unindexed.bytes, bytes);
         } else {
             change(&mut self.tail_entries, sign);
         }
         match batch.place {
-            BatchPlace::Log { position, .. } if is_adopted => {
+            BatchPlace::Log { position, .. } if is_unindexed => {
                 self.segments.add(self.segment_of(position), bytes)
             }
             BatchPlace::Log { position, size } => {
@@ -115,19 +115,9 @@ impl LiveBytes {
         self.objects.0.keys().copied()
     }
 
-    /// The segments with adopted batches, in order.
-    pub(super) fn adopted_segments(&self) -> impl DoubleEndedIterator<Item = u64> {
+    /// The segments with unindexed batches, in order.
+    pub(super) fn unindexed_segments(&self) -> impl DoubleEndedIterator<Item = u64> {
         self.segments.0.keys().copied()
-    }
-
-    /// The segments that adopted batches fill to less than so many eighths, in order, with the bytes of those.
-    pub(super) fn sparse_segments(&self, eighths: u64) -> impl Iterator<Item = (u64, u64)> {
-        let limit = u64::from(self.segment_bytes) / 8 * eighths;
-        self.segments
-            .0
-            .iter()
-            .map(|(segment, bytes)| (*segment, *bytes))
-            .filter(move |(_, bytes)| *bytes < limit)
     }
 }
 
@@ -161,14 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn an_adopted_batch_keeps_its_segment_but_is_not_in_the_tail() {
+    fn an_unindexed_batch_keeps_its_segment_but_is_not_in_the_tail() {
         let mut live = LiveBytes { segment_bytes: 1 << 20, ..LiveBytes::default() };
         let large = batch(3 << 20, 500_000);
         let small = batch(7 << 19, 30_000);
         [large, small].iter().for_each(|batch| live.add(batch, Offset(1)));
-        assert_eq!((live.oldest(), live.tail_entries, live.sparse_segments(4).count()), (None, 0, 0));
+        assert_eq!((live.oldest(), live.tail_entries), (None, 0));
         live.remove(&large, Offset(1));
-        assert!(live.sparse_segments(4).eq([(3, 30_000)]));
+        assert!(live.unindexed_segments().eq([3]));
         let is_live =
             |segment: u64| live.any_in(LogPosition(segment << 20), LogPosition((segment + 1) << 20));
         assert_eq!([2, 3, 4].map(is_live), [false, true, false]);

@@ -83,12 +83,12 @@ impl Partition {
         self.index.bytes()
     }
 
-    /// Its older batches, which lie in runs, in offset order.
+    /// Its older batches, which are in runs or adopted, in offset order.
     pub fn parts(&self) -> &[RunPart] {
         self.index.parts()
     }
 
-    /// Its batches that are not in runs, in offset order: the adopted ones, and then those of the tail.
+    /// Its batches that are not in parts, in offset order: the unindexed ones, and then those of the tail.
     pub fn tail(&self) -> impl Iterator<Item = StoredBatch> {
         self.index.tail().iter()
     }
@@ -103,17 +103,17 @@ impl Partition {
         self.index.tail().from(offset)
     }
 
-    /// Whether some of its batches are adopted. Parts may follow those.
+    /// Whether some of its batches have left the tail, but are still in the log.
     pub fn has_adopted(&self) -> bool {
-        self.index.has_adopted()
+        self.index.adopted_parts > 0 || self.index.has_unindexed()
     }
 
-    /// The number of batches and markers that are not in runs.
+    /// The number of batches and markers that are not in parts.
     pub fn tail_entries(&self) -> usize {
         self.index.tail().len()
     }
 
-    /// The size of the batches and markers that are not in runs, in bytes.
+    /// The size of the batches and markers that are not in parts, in bytes.
     pub fn tail_bytes(&self) -> u64 {
         self.index.tail().bytes()
     }
@@ -222,7 +222,7 @@ impl Partition {
     /// that data. A transaction that ends after the range is kept, since it may have more data there (T-212).
     fn forget_aborted(&mut self, PartsInstalled { from, to, .. }: &PartsInstalled) {
         let nothing_before = self.index.parts().first().is_none_or(|part| part.base_offset >= *from);
-        let nothing_before = nothing_before && !self.has_adopted();
+        let nothing_before = nothing_before && !self.index.has_unindexed();
         self.aborted.remove_within((!nothing_before).then_some(*from), *to);
     }
 

@@ -73,7 +73,7 @@ impl Partitions {
         for partition in partitions {
             partition.producers.prefetch();
             partition.index.tail().prefetch();
-            std::hint::black_box((partition.next_offset, partition.index.adopted_end));
+            std::hint::black_box((partition.next_offset, partition.index.unindexed_end));
         }
     }
 

@@ -3,20 +3,18 @@
 //!
 //! ```text
 //!   tail batches below a position ──▶ TailPlan ──▶ (the host writes runs) ──▶ InstallParts ──▶ PartsInstalled
-//!                                        └──▶ AdoptBatches ──▶ BatchesAdopted: large batches stay where they are
-//!   parts in runs ──▶ MergeRange ──▶ (the host writes runs) ──▶ InstallParts ──▶ PartsInstalled
+//!   parts ──▶ MergeRange ──▶ (the host writes runs) ──▶ InstallParts ──▶ PartsInstalled
 //! ```
 //!
 //! A run holds partitions of one retention class, sorted by topic id, partition and offset, so that it expires as a
 //! whole.
 
-mod adopt;
 mod erase;
 mod install;
 mod merge;
 mod narrow;
+mod unindexed;
 
-pub use adopt::{AdoptBatches, AdoptionLimits};
 pub use erase::Deletion;
 pub use install::{Install, InstallParts};
 pub use merge::MergeRange;
@@ -181,6 +179,11 @@ impl TailPlan {
         })
     }
 
+    /// Whether a complete plan has had room for everything below its position.
+    pub(crate) fn has_all_batches(&self) -> bool {
+        !self.is_full && !self.is_remainder
+    }
+
     pub(crate) fn is_remainder(&self) -> bool {
         self.is_remainder
     }
@@ -188,7 +191,7 @@ impl TailPlan {
     /// Adds the tail of a partition up to and including offset `last`, as far as it fits.
     fn add(&mut self, catalog: &Catalog, at: TopicPartition, partition: &Partition, last: Offset) {
         let mut batches = Vec::new();
-        for batch in partition.tail_from(partition.index.adopted_end) {
+        for batch in partition.tail_from(partition.index.unindexed_end) {
             if batch.last_offset > last || !ends_by(&batch, self.below) {
                 break;
             }
@@ -261,4 +264,8 @@ fn ends_by(batch: &StoredBatch, below: LogPosition) -> bool {
         BatchPlace::Log { position, size } => position.0.saturating_add(u64::from(size)) <= below.0,
         BatchPlace::Marker(_) | BatchPlace::Object { .. } => true,
     }
+}
+
+fn position(batch: &StoredBatch) -> Option<LogPosition> {
+    batch.log_range().map(|range| LogPosition(range.start))
 }

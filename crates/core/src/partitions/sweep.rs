@@ -65,7 +65,7 @@ impl<F: Fn(TopicPartition, Offset) -> Option<Offset>> ImportedRecords<F> {
             topic.retention_bytes.map(|bytes| bytes.saturating_add_unsigned(topic.compaction.segment_bytes));
         Some(
             partition
-                .retained_from(wall, Keep { time: None, bytes })
+                .retained_from(wall, Keep { time: None, bytes, ..Keep::of(topic) })
                 .map_or(unread, |by_size| by_size.max(unread)),
         )
     }
@@ -145,7 +145,7 @@ impl Partitions {
         let next = now.after(settings.retention_check_interval);
         self.sweeps.retention.advance(&self.table, now, next, |at, partition| {
             let Some(topic) = catalog.topic(at.topic).filter(|topic| topic.settings.delete) else { return 0 };
-            let keep = Keep { time: topic.settings.retention, bytes: topic.settings.retention_bytes };
+            let keep = Keep::of(&topic.settings);
             let Some(due) = partition.retained_from(wall, keep) else { return 0 };
             let limit =
                 imported.as_ref().and_then(|imported| imported.limit(at, partition, &topic.settings, wall));

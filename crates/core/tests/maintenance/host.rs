@@ -6,7 +6,8 @@ use bytes::Bytes;
 use ottla_core::catalog::{CreateTopics, NewTopic};
 use ottla_core::config::Settings;
 use ottla_core::maintenance::{
-    Action, Conditions, ErasureGoal, Job, JobCost, JobFailure, JobId, JobKind, Planner, Storage, Tail,
+    Action, Conditions, ErasureGoal, Job, JobCost, JobFailure, JobId, JobKind, Planner, ReplayBounds,
+    Storage, Tail,
 };
 use ottla_core::partitions::{InstallParts, Partition, PartitionCommand};
 use ottla_core::{Command, Effect, Effects, Input, RecordPosition, Shard, Ticket, TicketId};
@@ -66,12 +67,15 @@ pub(crate) struct Host {
 impl Host {
     /// Nothing is adopted, so every byte is flushed.
     pub(crate) fn new(storage: Storage, configs: &[(&str, &str)]) -> Host {
-        let configs = configs.iter().chain(&[("ottla.adopt.max.batches", "0")]);
-        let configs = configs.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+        Host::adopting(storage, &[configs, &[("ottla.adopt.max.batches", "0")]].concat())
+    }
+
+    pub(crate) fn adopting(storage: Storage, configs: &[(&str, &str)]) -> Host {
+        let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let shard = Shard::new(Settings::from_configs(&configs).unwrap());
         let now = Millis(1_700_000_000_000);
         Host {
-            planner: Planner::new(now, &shard, storage),
+            planner: Planner::new(now, &shard, storage, LogPosition(0)),
             shard,
             store: Store::default(),
             now,
@@ -107,7 +111,7 @@ impl Host {
         self.jobs.clear();
         self.is_erasing = false;
         self.store.files.retain(|run, _| self.shard.partitions().run(*run).is_some());
-        self.planner = Planner::new(self.now, &self.shard, self.storage);
+        self.planner = Planner::new(self.now, &self.shard, self.storage, self.conditions.end);
     }
 
     pub(crate) fn written(&self, kind: JobKind) -> u64 {
@@ -123,7 +127,8 @@ impl Host {
     }
 
     pub(crate) fn parts(&self) -> u64 {
-        self.shard.partitions().runs().map(|(_, live)| live.parts).sum()
+        self.shard.partitions().runs().map(|(_, live)| live.parts).sum::<u64>()
+            + self.shard.partitions().adopted_parts()
     }
 
     /// How full the tail is, in thousandths. Producers are throttled above 750.
@@ -218,10 +223,7 @@ impl Host {
         self.pass_bytes += filler + 2 * self.shard.snapshot_bytes().min(minutes.max(1) * MIB);
         self.conditions.end.0 = end;
         let objects = self.shard.partitions().objects().collect();
-        self.planner.begin_erasure(
-            self.now,
-            ErasureGoal { tail_below: Some(self.conditions.end), objects, last_adopted: None },
-        );
+        self.planner.begin_erasure(self.now, ErasureGoal { tail_below: Some(self.conditions.end), objects });
         true
     }
 
@@ -260,6 +262,11 @@ impl Host {
     }
 
     fn poll(&mut self) {
+        // Snapshots take no time.
+        self.planner.set_replay_bounds(ReplayBounds {
+            first_segment: u64::MAX,
+            history_start: LogPosition(u64::MAX),
+        });
         for _ in 0..100_000 {
             let mut actions = Vec::new();
             if !self.planner.poll(self.now, &self.shard, self.conditions, &mut actions) {
@@ -281,7 +288,6 @@ impl Host {
                     }
                 }
                 Action::Punch(run, range) => self.holes.push((run, range)),
-                Action::Adopt(_) => panic!("adoption is off"),
                 Action::Continue => {}
             }
         }
@@ -328,7 +334,7 @@ impl Host {
         records
     }
 
-    fn apply(&mut self, record: &LogRecord, is_timer: bool) {
+    pub(crate) fn apply(&mut self, record: &LogRecord, is_timer: bool) {
         self.planner.note(self.now, &self.shard, record, is_timer);
         self.shard
             .apply(RecordPosition { position: self.conditions.end, payload: self.conditions.end }, record);

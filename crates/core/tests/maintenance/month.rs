@@ -2,6 +2,7 @@
 
 use crate::maintenance::host::{BUCKET, DAY, DISK, Host, MIB, MINUTE, at};
 use ottla_core::maintenance::{JobKind, MAX_JOB_PARTS, MAX_JOB_REQUESTS, Storage};
+use ottla_types::SplitMix64;
 
 const GIB: u64 = 1 << 30;
 const TIB: u64 = 1 << 40;
@@ -19,8 +20,8 @@ struct Topic {
     configs: &'static [(&'static str, &'static str)],
 }
 
-const PURGED: u8 = 7;
-const TOPICS: [Topic; 7] = [
+/// Clients purge the last topic of each mix.
+const MIXED: &[Topic] = &[
     Topic { share: 30, days: 30, configs: &[("retention.ms", "-1")] },
     Topic { share: 25, days: 7, configs: &[] },
     // These two share the runs of each flush with the one above.
@@ -32,13 +33,27 @@ const TOPICS: [Topic; 7] = [
     Topic { share: 1, days: 0, configs: &[("retention.ms", "-1")] },
 ];
 
-/// About how much the topics hold after so many days, in percent of one day's traffic.
-fn retained_share(days: i64) -> u64 {
-    TOPICS.iter().map(|topic| topic.share * topic.days.min(days as u64)).sum()
+const MOSTLY_ONE_RETENTION: &[Topic] = &[
+    Topic { share: 90, days: 7, configs: &[] },
+    Topic { share: 4, days: 30, configs: &[("retention.ms", "-1")] },
+    Topic { share: 3, days: 1, configs: &[("retention.ms", "86400000")] },
+    Topic { share: 2, days: 0, configs: &[("cleanup.policy", "compact"), ("segment.ms", "86400000")] },
+    Topic { share: 1, days: 0, configs: &[("retention.ms", "-1")] },
+];
+
+/// What a month has cost.
+struct Cost {
+    /// All reads and writes, per byte produced.
+    device_bytes: f64,
+    index_bytes: usize,
+    snapshot_bytes: usize,
 }
 
+#[derive(Clone, Copy)]
 struct Case {
     storage: Storage,
+    topics: &'static [Topic],
+    adopts: bool,
     /// After a whole month. It determines the rate of the traffic.
     retained_bytes: u64,
     days: i64,
@@ -49,32 +64,43 @@ struct Case {
 }
 
 impl Case {
+    /// About how much the topics hold after so many days, in percent of one day's traffic.
+    fn retained_share(&self, days: i64) -> u64 {
+        self.topics.iter().map(|topic| topic.share * topic.days.min(days as u64)).sum()
+    }
+
     fn partitions_of(&self, topic: &Topic) -> u64 {
         self.partitions * topic.share / 100
     }
 
     /// Returns the highest level of the tail, in thousandths.
     fn simulate(&self, host: &mut Host) -> u64 {
-        for (number, topic) in (1..).zip(&TOPICS) {
+        for (number, topic) in (1..).zip(self.topics) {
             host.create(number, self.partitions_of(topic) as i32, topic.configs);
         }
-        let bytes_per_day = self.retained_bytes * 100 / retained_share(DAYS);
+        let bytes_per_day = self.retained_bytes * 100 / self.retained_share(DAYS);
         let step = ((32 * MIB * DAY as u64 / bytes_per_day) as i64).min(15 * MINUTE);
-        let mut batches = [0; TOPICS.len()];
+        let mut batches = vec![0; self.topics.len()];
         let mut highest_level = 0;
         for elapsed in (step..=self.days * DAY).step_by(step as usize) {
             let percent = (bytes_per_day as f64 * elapsed as f64 / DAY as f64 / 100.0) as u64;
-            for ((number, topic), sent) in (1..).zip(&TOPICS).zip(&mut batches) {
+            let mut arrivals = Vec::new();
+            for ((number, topic), sent) in (1..).zip(self.topics).zip(&mut batches) {
                 while *sent < percent * topic.share / self.batch_bytes {
-                    host.produce(at(number, (*sent % self.partitions_of(topic)) as i32), self.batch_bytes);
+                    arrivals.push(at(number, (*sent % self.partitions_of(topic)) as i32));
                     *sent += 1;
                 }
+            }
+            // Interleaved topics are the worst case for holes.
+            while !arrivals.is_empty() {
+                let next = SplitMix64::mix(host.produced_bytes) as usize % arrivals.len();
+                host.produce(arrivals.swap_remove(next), self.batch_bytes);
             }
             highest_level = highest_level.max(host.tail_level());
             let is_due = |interval: i64| elapsed % interval < step;
             if is_due(MINUTE / 2) {
-                for partition in 0..self.partitions_of(&TOPICS[usize::from(PURGED) - 1]) {
-                    host.purge(at(PURGED, partition as i32), 1);
+                for partition in 0..self.partitions_of(self.topics.last().unwrap()) {
+                    host.purge(at(self.topics.len() as u8, partition as i32), 1);
                 }
             }
             if is_due(self.erasure_interval) {
@@ -95,27 +121,39 @@ impl Case {
         highest_level
     }
 
-    fn check(&self) {
-        let mut host = Host::new(self.storage, &[("log.cleaner.backoff.ms", "600000")]);
+    fn check(&self) -> Cost {
+        let new_host = if self.adopts { Host::adopting } else { Host::new };
+        let mut host = new_host(self.storage, &[("log.cleaner.backoff.ms", "600000")]);
         let highest_level = self.simulate(&mut host);
         let per_byte = |bytes: u64| bytes as f64 / host.produced_bytes as f64;
         let [flush, merge, compaction, reclaim, erasure] =
             JobKind::ALL.map(|kind| per_byte(host.written(kind)));
         let erasure = erasure + per_byte(host.pass_bytes);
         let written = per_byte(host.log_bytes) * (1.0 + SNAPSHOT_SHARE) + flush + merge + reclaim + erasure;
+        let segments = &host.store.segments;
+        let written = written + per_byte(segments.written_bytes);
         let counted = JobKind::ALL.into_iter().filter(|kind| *kind != JobKind::Compaction);
-        let read = per_byte(counted.map(|kind| host.read(kind)).sum());
+        let read = per_byte(counted.map(|kind| host.read(kind)).sum::<u64>() + segments.read_bytes);
+        let device_bytes = written + read + compaction + per_byte(host.read(JobKind::Compaction));
         let flush_read = per_byte(host.read(JobKind::Flush));
         let retained: u64 = host.shard.partitions().iter().map(|(_, partition)| partition.bytes()).sum();
         let stored: u64 = host.store.files.keys().map(|run| host.store.size(*run).end).sum();
+        let adopted = || host.shard.partitions().adopted_segments();
+        let stored = stored + adopted().map(|segment| segments.stored_bytes(segment)).sum::<u64>();
+        let cost = Cost {
+            device_bytes,
+            index_bytes: host.shard.state_bytes().partitions,
+            snapshot_bytes: snapshot_bytes(&host),
+        };
         let debt = |kind| host.planner.debt_bytes(host.now, &host.shard, &host.conditions, kind);
         let debt: u64 = JobKind::ALL.into_iter().map(debt).sum();
         let job = host.largest_job;
         println!(
             "{}, {:.2} TiB retained, {} partitions, batches of {} KiB: {written:.2} bytes written per byte (merges {merge:.2}, \
              reclaiming {reclaim:.3}, erasure {erasure:.3}), compaction {compaction:.2}; \
-             {read:.2} bytes read per byte (flushes {flush_read:.2}); largest job {} MiB, {} requests; \
-             {} runs, {} parts, index {} MiB, snapshot {} MiB; tail at most {} % full",
+             {read:.2} bytes read per byte (flushes {flush_read:.2}); {device_bytes:.2} in all; \
+             largest job {} MiB, {} requests; \
+             {} runs, {} adopted segments, {} parts, index {:.1} MiB, snapshot {:.1} MiB; tail at most {} % full",
             if self.storage.has_bucket { "bucket" } else { "disk" },
             retained as f64 / TIB as f64,
             self.partitions,
@@ -123,19 +161,33 @@ impl Case {
             job.bytes / MIB,
             job.requests,
             host.store.files.len(),
+            adopted().count(),
             host.parts(),
-            host.shard.state_bytes().partitions >> 20,
-            snapshot_bytes(&host) >> 20,
+            cost.index_bytes as f64 / MIB as f64,
+            cost.snapshot_bytes as f64 / MIB as f64,
             highest_level / 10,
         );
-        let expected = self.retained_bytes * retained_share(self.days) / retained_share(DAYS);
+        let expected = self.retained_bytes * self.retained_share(self.days) / self.retained_share(DAYS);
         assert!((expected..expected * 5 / 4).contains(&retained), "{retained} bytes retained");
         assert!(stored < retained * 5 / 4, "{stored} bytes stored");
-        assert!(written <= 4.0 && merge > 0.0 && compaction > 0.0);
+        assert!(written <= 4.0 && (merge > 0.0 || adopted().count() > 0) && compaction > 0.0);
         assert!(flush_read < 1.02, "flushes read {flush_read} bytes per byte");
         assert!(job.bytes <= GIB && job.parts <= MAX_JOB_PARTS && job.requests <= MAX_JOB_REQUESTS);
         assert!(highest_level < 1000, "producers would have waited");
         assert!(debt < retained / 10, "{debt} bytes of debt");
+        cost
+    }
+
+    /// Returns the device bytes per byte with adoption, and when every batch is copied.
+    fn compare_with_copying(&self) -> (f64, f64) {
+        let [adopting, copying] = std::thread::scope(|scope| {
+            let cases = [true, false].map(|adopts| scope.spawn(move || Case { adopts, ..*self }.check()));
+            cases.map(|case| case.join().unwrap())
+        });
+        assert!(
+            adopting.index_bytes <= copying.index_bytes && adopting.snapshot_bytes <= copying.snapshot_bytes
+        );
+        (adopting.device_bytes, copying.device_bytes)
     }
 }
 
@@ -151,9 +203,11 @@ fn snapshot_bytes(host: &Host) -> usize {
 
 #[test]
 fn a_small_month_stays_within_all_limits() {
-    for storage in [DISK, BUCKET] {
+    for (storage, adopts) in [(DISK, true), (DISK, false), (BUCKET, true)] {
         Case {
             storage,
+            topics: MIXED,
+            adopts,
             retained_bytes: 16 * GIB,
             days: DAYS,
             partitions: 100,
@@ -172,6 +226,8 @@ macro_rules! large_cases {
         fn $name() {
             let case = Case {
                 storage: $storage,
+                topics: MIXED,
+                adopts: true,
                 retained_bytes: $tebibytes * TIB,
                 days: DAYS,
                 partitions: $partitions,
@@ -200,6 +256,8 @@ large_cases! {
 fn first_days_of_the_largest_case() {
     let case = Case {
         storage: BUCKET,
+        topics: MIXED,
+        adopts: true,
         retained_bytes: 100 * TIB,
         days: 3,
         partitions: 10_000,
@@ -207,4 +265,37 @@ fn first_days_of_the_largest_case() {
         erasure_interval: 15 * MINUTE,
     };
     case.check();
+}
+
+/// The default batches of the Java producer.
+const ORDINARY: Case = Case {
+    storage: DISK,
+    topics: MIXED,
+    adopts: true,
+    retained_bytes: TIB,
+    days: DAYS,
+    partitions: 100,
+    batch_bytes: 16 << 10,
+    erasure_interval: 15 * MINUTE,
+};
+
+#[test]
+#[ignore = "needs an optimized build"]
+fn ordinary_batches_with_one_retention() {
+    let (adopting, _) = Case { topics: MOSTLY_ONE_RETENTION, ..ORDINARY }.compare_with_copying();
+    assert!(adopting < 1.6);
+}
+
+#[test]
+#[ignore = "needs an optimized build"]
+fn ordinary_batches_with_mixed_retention() {
+    let (adopting, copying) = ORDINARY.compare_with_copying();
+    assert!(adopting <= copying / 2.0);
+}
+
+/// These partitions are too quiet to be adopted.
+#[test]
+#[ignore = "needs an optimized build"]
+fn ordinary_batches_in_10000_partitions() {
+    Case { partitions: 10_000, ..ORDINARY }.check();
 }

@@ -13,6 +13,13 @@ pub(crate) fn read_bytes(job: &Job, storage: Storage) -> u64 {
         Task::Tail(ranges) => ranges,
         // Once for the keys, and once to copy the survivors.
         Task::Compact(_) => return 2 * job.cost.bytes,
+        // Adopted batches are read in whole blocks. Each has one record.
+        Task::Merge(ranges) => {
+            let adopted =
+                ranges.iter().flat_map(|range| &range.parts).filter(|part| part.adopted().is_some());
+            let batches: i64 = adopted.map(|part| part.last_offset.0 - part.base_offset.0 + 1).sum();
+            return job.cost.bytes + 4096 * batches as u64;
+        }
         _ => return job.cost.bytes,
     };
     let log_bytes: u64 = ranges.iter().map(TailRange::log_bytes).sum();

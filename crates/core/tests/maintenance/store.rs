@@ -1,5 +1,6 @@
 //! Runs without bytes: executes a task by computing the parts that it would write.
 
+use crate::maintenance::segments::Segments;
 use ottla_core::compaction::Compactable;
 use ottla_core::maintenance::{DeadRanges, JobReport, PartPlace, RunSize, Task};
 use ottla_core::partitions::{Install, PartLimits, RetentionClass};
@@ -19,6 +20,7 @@ pub(crate) struct Store {
     pub(crate) damaged: BTreeSet<PartPlace>,
     /// Partitions whose records compaction cannot parse, with the number of attempts.
     pub(crate) unparsable: BTreeMap<TopicPartition, u32>,
+    pub(crate) segments: Segments,
     last_run: u64,
 }
 
@@ -45,6 +47,11 @@ impl Store {
                     self.write(range.class, Install { parts, ..range.install() }, &mut output);
                 }
             }
+            Task::Adopt(adoption) => {
+                self.segments.adopt(&adoption);
+                output.installs = adoption.installs;
+            }
+            Task::Sweep(sweep) => output.report.swept = Some(self.segments.sweep(&sweep)),
             Task::Merge(ranges) => {
                 for range in ranges {
                     if self.can_read(&range.parts, &mut output) {
@@ -84,7 +91,10 @@ impl Store {
     }
 
     fn can_read(&self, parts: &[RunPart], output: &mut Output) -> bool {
-        assert!(parts.iter().all(|part| self.files.contains_key(&part.run)), "a job reads a removed run");
+        assert!(
+            parts.iter().all(|part| part.adopted().is_some() || self.files.contains_key(&part.run)),
+            "a job reads a removed run"
+        );
         let damaged = parts.iter().map(PartPlace::of).find(|place| self.damaged.contains(place));
         output.report.damaged.extend(damaged);
         damaged.is_none()

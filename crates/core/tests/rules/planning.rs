@@ -14,8 +14,12 @@ const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
 /// What a new planner compacts first, after each batch of the tail has become a part.
 fn plan(world: &mut World) -> Vec<Compactable> {
     flush(world);
-    let mut planner =
-        Planner::new(world.now, &world.shard, Storage { segment_bytes: 1 << 20, has_bucket: false });
+    let mut planner = Planner::new(
+        world.now,
+        &world.shard,
+        Storage { segment_bytes: 1 << 20, has_bucket: false },
+        LogPosition(0),
+    );
     let end = LogPosition(0);
     let conditions = Conditions {
         end,

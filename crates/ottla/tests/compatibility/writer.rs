@@ -141,11 +141,18 @@ fn write_section(storage: &Storage, program: &Program, player: &mut Player, sect
 
 fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
     if matches!(storage, Storage::Folder(_)) {
-        // The erasure after a start would rewrite these segments.
         let server = storage.serve(program, &["ottla.tail.max.bytes=12582912", "ottla.erase.delay.ms=-1"]);
         let before = server.metric("ottla_adopted_bytes");
         player.play("adopt", &mut Session::log_in(&server), None);
         wait_for("the adoption", || server.metric("ottla_adopted_bytes") > before);
+        drop(server);
+        // The erasure after a start punches out the originals of the small batches.
+        let has_holes =
+            || storage.files().iter().any(|(name, list)| name.starts_with("holes-") && !list.is_empty());
+        if !has_holes() {
+            let _server = storage.serve(program, &["ottla.erase.delay.ms=0"]);
+            wait_for("a sweep", has_holes);
+        }
     }
     let server = storage.serve(program, &[SHORT_TAIL]);
     player.play("bulk", &mut Session::log_in(&server), None);

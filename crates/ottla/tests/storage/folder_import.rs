@@ -209,7 +209,7 @@ fn adopted_batches_and_small_segments_leave_no_trace() {
     let lines: Vec<String> = ('a'..='z').map(|letter| line(letter, 200_000)).collect();
     lines.iter().for_each(|line| drop(ask(&world, &broker, "produce t", line)));
     drop(broker);
-    assert!(world.out("log dump data", "").contains("BatchesAdopted"));
+    assert!(world.out("log dump data", "").contains("index of a segment"));
     world.out(IMPORT, "");
     let node =
         world.serve(&format!("{CLUSTER} --set ottla.erase.delay.ms=-1 --set ottla.bucket.delete.delay.ms=0"));

@@ -3,12 +3,15 @@
 
 use super::HistoryReader;
 use super::groups::GroupSource;
+use crate::adopted::AdoptedSegments;
+use crate::backup::Copier;
 use crate::error::OpenError;
 use crate::log::Log;
 use crate::medium::Medium;
-use crate::names::{run_name, segment_name};
+use crate::names::{holes_name, index_name, run_name, segment_name};
 use crate::recovery::{continue_copy, write_identity};
 use crate::restore::BlobCopy;
+use crate::segments::SegmentFiles;
 use ottla_disk_format::{BLOCK, GROUP_HEADER, Group, GroupHeader, Identity, SegmentHeader, seal_group};
 use ottla_types::LogPosition;
 use ottla_types::record::LogRecord;
@@ -25,6 +28,8 @@ pub struct NeededStorage<'a> {
     pub log: &'a dyn Fn(LogPosition, LogPosition) -> bool,
     /// The numbers of its runs.
     pub runs: BTreeSet<u64>,
+    /// The segments that its adopted parts span.
+    pub adopted: BTreeSet<u64>,
 }
 
 /// A copy that lacks its snapshot and its identity.
@@ -51,7 +56,12 @@ impl HistoryReader {
         for number in 0..last {
             let end = geometry.end_of(number);
             if (needed.log)(LogPosition(geometry.start_of(number)), LogPosition(end)) {
-                self.copy_segment(number, end, &*target)?;
+                match &self.groups {
+                    GroupSource::Folder(files) if needed.adopted.contains(&number) => {
+                        self.copy_adopted(files, number, &*target)?
+                    }
+                    _ => _ = self.copy_segment(number, end, &*target)?,
+                }
             }
         }
         let reached = self.copy_segment(last, until, &*target)?;
@@ -67,6 +77,22 @@ impl HistoryReader {
         BlobCopy { source: &*self.blobs, client, target: &target, progress: &count }.copy(&names)?;
         let log = continue_copy(Arc::clone(&target), self.identity, last)?;
         Ok(UnfinishedCopy { log, target, identity: self.identity })
+    }
+
+    /// The segment may have holes, so it is copied as a file rather than group by group.
+    fn copy_adopted(&self, files: &SegmentFiles, number: u64, target: &dyn Medium) -> Result<(), OpenError> {
+        let progress = &mut |bytes| _ = self.progress.fetch_add(bytes, Relaxed);
+        let mut copier = Copier { source: &files.medium, target, progress };
+        copier.copy(&segment_name(number), u64::MAX)?;
+        copier.copy(&index_name(number), u64::MAX)?;
+        // The list also has later releases, which do not hold for the copy. An empty file only admits that there are
+        // holes.
+        let name = holes_name(number);
+        if AdoptedSegments::new(files).holes(number).map_err(OpenError::medium(&name, "reading"))?.is_punched
+        {
+            target.create(&name).map_err(OpenError::medium(&name, "creating"))?;
+        }
+        Ok(())
     }
 
     /// Copies the entries of a segment before `until`. Returns the position after the last group that was read.

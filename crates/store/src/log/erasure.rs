@@ -1,5 +1,5 @@
-//! What the log does so that deleted records leave all files: it ends a segment early, erases the remains of freed
-//! segments, and remembers across a restart that an erasure is due. The host decides when.
+//! What the log does so that deleted records leave all files: it ends a segment early, and erases the remains of freed
+//! segments. The host decides when.
 
 use super::Log;
 use crate::free::{FreeQueue, FreeTarget};
@@ -59,15 +59,5 @@ impl Log {
     /// to be freed.
     pub fn erase_remnants(&self) {
         self.core.free_later(vec![FreeTarget::Remnants]);
-    }
-
-    /// Segments with adopted batches may hold deleted records up to this position. Each snapshot stores the mark.
-    pub fn erasure_mark(&self) -> Option<LogPosition> {
-        self.core.lock().erasure_mark.map(LogPosition)
-    }
-
-    /// Sets [`Log::erasure_mark`].
-    pub fn set_erasure_mark(&self, mark: Option<LogPosition>) {
-        self.core.lock().erasure_mark = mark.map(|position| position.0);
     }
 }

@@ -80,15 +80,16 @@ pub(crate) struct State {
     pub(crate) damaged: Vec<u64>,
     /// Positions of the manifests that the start has found, until the history is loaded.
     pub(crate) manifests: BTreeSet<u64>,
-    /// See [`crate::Log::erasure_mark`].
-    pub(crate) erasure_mark: Option<u64>,
-    /// The marks that have a file.
-    pub(crate) stored_erasure_marks: BTreeSet<u64>,
     /// Capacity that the last group needed: the next one starts with it.
     last_capacity: usize,
 }
 
 impl State {
+    /// Replay begins in the segment of the byte before its snapshot.
+    pub(crate) fn first_replayed_segment(&self, store: &dyn GroupStore) -> u64 {
+        self.snapshots.iter().map(|position| store.segment_of(position.saturating_sub(1))).min().unwrap_or(0)
+    }
+
     /// The state of a log with these snapshots, by position, newest first, and with these damaged ones.
     pub(crate) fn with_snapshots(snapshots: Vec<u64>, damaged: Vec<u64>) -> State {
         State { snapshots, damaged, ..State::default() }

@@ -396,6 +396,18 @@ impl MediumFile for DiskFile {
         allocate(&self.plain, len)
     }
 
+    fn release_allocation(&self) -> io::Result<()> {
+        self.plain.set_len(self.size()?)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn will_need(&self, offset: u64, len: u64) {
+        // No length would mean the whole file. If the hint fails, the read loads the bytes itself.
+        if let len @ Some(_) = std::num::NonZeroU64::new(len) {
+            let _ = rustix::fs::fadvise(&self.plain, offset, len, rustix::fs::Advice::WillNeed);
+        }
+    }
+
     fn punch(&self, offset: u64, len: u64) -> io::Result<()> {
         punch(&self.plain, offset, len)
     }

@@ -6,7 +6,7 @@
 //!                             ▲ the window begins here, so that a group that lies in two pieces lies in one buffer
 //! ```
 
-use super::files::SegmentFiles;
+use super::SegmentFiles;
 use crate::buffer::{Buffer, Pool};
 use crate::error::OpenError;
 use crate::medium::MediumFile;

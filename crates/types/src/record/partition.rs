@@ -5,6 +5,7 @@ use crate::{
     TopicPartition,
 };
 use bytes::Bytes;
+use std::ops::Range;
 
 /// A record of one partition.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,9 +20,9 @@ pub enum PartitionRecord {
     LogStartMoved(LogStartMoved),
     /// The state of idle producers of a partition expired (T-52).
     ProducersExpired(ProducersExpired),
-    /// Batches of a partition were rewritten: they lie in runs now.
+    /// Batches of a partition were rewritten or adopted, and form these parts.
     PartsInstalled(PartsInstalled),
-    /// Batches of a partition stay in their segments instead of being rewritten. Also a snapshot row.
+    /// Batches of a partition stay in segments that have no index. Also a snapshot row.
     BatchesAdopted(BatchesAdopted),
     /// Snapshot row: a partition's bounds.
     PartitionRestored(PartitionRestored),
@@ -64,6 +65,7 @@ pub struct BatchReferenced {
 }
 
 /// The batches of a partition before an offset, as far as they are in the log, no longer count as its tail.
+/// They are *unindexed* until a job makes parts of them. Only data from before segment indexes has this record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchesAdopted {
     /// The partition.
@@ -150,6 +152,8 @@ pub struct PartsInstalled {
 /// Consecutive batches of a partition in a run: the counterpart of a segment in Kafka. A run is a file of sorted
 /// batches that is never changed; in it the batches of a part follow each other without a gap, markers too, as clients
 /// see them.
+///
+/// An [adopted](RunPart::adopted) part is in no run. Its `data`, `directory` and `pages` hold its place in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunPart {
     /// Number of the run.
@@ -219,6 +223,14 @@ pub struct StoredBatch {
     pub appended: Millis,
     /// Where its bytes are.
     pub place: BatchPlace,
+}
+
+impl StoredBatch {
+    /// The positions of its bytes, if they are in the log.
+    pub fn log_range(&self) -> Option<Range<u64>> {
+        let BatchPlace::Log { position, size } = self.place else { return None };
+        Some(position.0..position.0.saturating_add(size.into()))
+    }
 }
 
 /// Where the bytes of a batch are.

@@ -270,7 +270,7 @@ fn tail(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     )?;
     encoder.gauge(
         "ottla_adopted_bytes",
-        "Bytes of large batches that are kept in their original segments",
+        "Bytes of batches that are kept in their original segments",
         metrics.adopted_bytes.get(),
     )?;
     encoder.counter(

@@ -8,9 +8,9 @@ use ottla_types::Millis;
 const LARGE_SIZE_BYTES: u64 = 1 << 20;
 /// The log bytes between large snapshots, as a multiple of the snapshot size.
 const SPACING_FACTOR: u64 = 20;
-/// The log bytes between snapshots per adopted batch: ten times the size of its snapshot entry. This applies even
+/// The log bytes between snapshots per unindexed batch: ten times the size of its snapshot entry. This applies even
 /// before the first snapshot.
-const SPACING_PER_ADOPTED: u64 = 450;
+const SPACING_PER_UNINDEXED: u64 = 450;
 /// A starting node downloads this many slots in about a second at 50 ms per request. They fit in one listing page.
 const MAX_REPLAYED_SLOTS: u64 = 1000;
 /// It is worth writing this many snapshot bytes to save a starting node one slot download.
@@ -31,7 +31,7 @@ pub(super) struct Progress {
     pub(super) slots: u64,
     pub(super) since_snapshot: Millis,
     pub(super) since_batch: Millis,
-    pub(super) adopted_batches: u64,
+    pub(super) unindexed_batches: u64,
 }
 
 pub(super) fn is_large(snapshot_bytes: u64) -> bool {
@@ -48,7 +48,7 @@ impl Progress {
     /// Whether a snapshot should shorten the next replay.
     pub(super) fn is_due(&self, when: Snapshots) -> bool {
         let is_spaced = !is_large(self.size) || self.grown >= SPACING_FACTOR * self.size;
-        let is_long = self.grown >= when.every.max(self.adopted_batches * SPACING_PER_ADOPTED);
+        let is_long = self.grown >= when.every.max(self.unindexed_batches * SPACING_PER_UNINDEXED);
         let is_late = self.since_snapshot >= when.after && self.grown > self.size;
         let has_many_slots = self.slots >= MAX_REPLAYED_SLOTS.max(self.size / BYTES_PER_SLOT);
         (is_spaced && (is_long || is_late)) || has_many_slots || (is_late && self.since_batch >= IDLE_AFTER)
@@ -62,7 +62,7 @@ impl Progress {
             (has_waited || self.grown >= SPACING_FACTOR * self.size)
                 && (is_urgent || self.since_batch >= IDLE_AFTER)
         } else {
-            has_waited || self.grown >= 2 * self.adopted_batches * SPACING_PER_ADOPTED
+            has_waited || self.grown >= 2 * self.unindexed_batches * SPACING_PER_UNINDEXED
         }
     }
 }
@@ -77,7 +77,7 @@ mod tests {
         slots: 0,
         since_snapshot: Millis(3_600_000),
         since_batch: Millis(1000),
-        adopted_batches: 0,
+        unindexed_batches: 0,
     };
 
     #[test]

@@ -192,7 +192,12 @@ impl JobAssignment {
                 assignment.now = work.now.0;
                 assignment.compact = messages(work.plan.iter().map(|one| (one.clone(), Vec::new())));
             }
-            Task::CollectKeys(_) | Task::Clean(_) | Task::Survey(_) | Task::FindDeadParts(_) => {}
+            Task::CollectKeys(_)
+            | Task::Clean(_)
+            | Task::Survey(_)
+            | Task::FindDeadParts(_)
+            | Task::Adopt(_)
+            | Task::Sweep(_) => {}
         }
         assignment
     }

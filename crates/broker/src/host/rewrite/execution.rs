@@ -54,7 +54,12 @@ impl Execution {
             Task::Tail(ranges) => ranges.len(),
             Task::Merge(ranges) => ranges.len(),
             Task::Compact(work) => work.plan.len(),
-            Task::CollectKeys(_) | Task::Clean(_) | Task::Survey(_) | Task::FindDeadParts(_) => 1,
+            Task::CollectKeys(_)
+            | Task::Clean(_)
+            | Task::Survey(_)
+            | Task::FindDeadParts(_)
+            | Task::Adopt(_)
+            | Task::Sweep(_) => 1,
         }
     }
 
@@ -69,6 +74,8 @@ impl Execution {
             }
             Task::CollectKeys(step) => job.continue_pass(step, false, output),
             Task::Clean(step) => job.continue_pass(step, true, output),
+            Task::Adopt(adoption) => job.adopt(adoption, output),
+            Task::Sweep(sweep) => job.sweep(sweep, output),
             Task::Survey(runs) => job.survey(runs, output),
             Task::FindDeadParts(live) => job.find_dead_parts(live, output),
         }

@@ -22,7 +22,8 @@ pub(in crate::host) struct JobResult {
 impl JobResult {
     /// Adds what the next share of the job has written.
     pub(super) fn add(&mut self, share: JobResult) {
-        let JobReport { runs, surveyed, installed: _, damaged, uncleanable, dead, pass } = share.report;
+        let JobReport { runs, surveyed, installed: _, damaged, uncleanable, dead, swept, pass } =
+            share.report;
         self.installs.extend(share.installs);
         self.bytes += share.bytes;
         self.report.runs.extend(runs);
@@ -30,6 +31,7 @@ impl JobResult {
         self.report.damaged.extend(damaged);
         self.report.uncleanable.extend(uncleanable);
         self.report.dead.extend(dead);
+        self.report.swept = swept;
         self.report.pass = pass;
     }
 }

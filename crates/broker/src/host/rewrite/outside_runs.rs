@@ -1,15 +1,17 @@
 //! The batches that are not in runs: whether their storage exists, and their copy into runs without a running broker.
 
 use super::error::JobError;
-use super::job::{Job, Output};
+use super::execution::Execution;
+use super::job::Job;
 use super::pace::Pace;
 use ottla_core::Shard;
-use ottla_core::partitions::{InstallParts, TailRange};
-use ottla_store::{Log, LogReader, OpenError};
+use ottla_core::maintenance::Task;
+use ottla_core::partitions::InstallParts;
+use ottla_store::{AdoptedSegments, Log, LogReader, OpenError};
 use ottla_types::LogPosition;
 use std::ops::Range;
 
-/// Refuses a folder that lacks a segment with readable batches, or that refers to data objects.
+/// Refuses a folder that lacks a segment with readable batches or its index, or that refers to data objects.
 pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenError> {
     if log.reader().has_bucket() {
         return Ok(());
@@ -19,6 +21,19 @@ pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenEr
             "`ottla restore` did not finish writing this directory: remove it and restore again",
         ));
     }
+    check_segments_exist(shard, log)?;
+    let reader = log.reader();
+    let lacks_index = |segment: &u64| !reader.adopted().is_ok_and(|adopted| adopted.has_index(*segment));
+    match shard.partitions().adopted_segments().find(lacks_index) {
+        Some(segment) => Err(OpenError::Missing {
+            file: AdoptedSegments::index_name(segment),
+            why: "it says where the batches of its segment are".to_owned(),
+        }),
+        None => Ok(()),
+    }
+}
+
+fn check_segments_exist(shard: &Shard, log: &Log) -> Result<(), OpenError> {
     let segments = log.segments();
     let start_of = |segment: u64| LogPosition(segment * log.segment_size());
     let is_needed =
@@ -41,11 +56,15 @@ pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenEr
 /// Writes batches to runs on the calling thread.
 pub(in crate::host) fn write_runs(
     reader: LogReader,
-    ranges: &[TailRange],
+    task: Task,
     buffer: u64,
 ) -> Result<InstallParts, JobError> {
     let pace = Pace::new(reader.clone(), false).begin(true);
-    let mut output = Output::new(reader.runs());
-    Job { runs: reader.runs(), reader, buffer, window: None, pace }.write_tail(ranges, &mut output)?;
-    Ok(InstallParts { installs: output.finish()?.installs })
+    let result =
+        Execution::new(Job { runs: reader.runs(), reader, buffer, window: None, pace }, task).run()?;
+    if let Some(place) = result.report.damaged.first() {
+        let what = "a batch of the part that begins here cannot be read; run `ottla log verify`".to_owned();
+        return Err(JobError::Damaged { position: place.data, what });
+    }
+    Ok(InstallParts { installs: result.installs })
 }

@@ -150,7 +150,7 @@ impl Rewriter {
         Some((id, InstallParts { installs: remaining.drain(..count).collect() }))
     }
 
-    /// If these were the last parts of a flush, returns the bytes it wrote and how long it took.
+    /// If these were the last parts of a flush that copied batches, returns the bytes it wrote and how long it took.
     pub(in crate::host) fn installed(
         &mut self,
         now: Millis,
@@ -171,7 +171,7 @@ impl Rewriter {
         tracing::debug!(id = id.0, ?kind, bytes, ms = duration.0, "job finished");
         self.metrics_of(kind).jobs.add(1);
         self.finish(now, shard, id, Ok(report));
-        (kind == JobKind::Flush).then_some((bytes, duration))
+        (kind == JobKind::Flush && bytes > 0).then_some((bytes, duration))
     }
 
     fn finish(&mut self, now: Millis, shard: &Shard, id: JobId, outcome: Result<JobReport, JobFailure>) {

@@ -7,10 +7,10 @@
 use super::error::JobError;
 use super::job::{BatchToWrite, Job, OpenPart, Output};
 use super::log_window::LogWindow;
-use crate::host::stored::{marker_bytes, read_objects};
+use crate::host::stored::{check_batch, marker_bytes, read_objects};
 use bytes::Bytes;
 use ottla_core::partitions::{Install, TailRange};
-use ottla_store::{BatchHead, PartCutter, ReadMode};
+use ottla_store::{PartCutter, ReadMode};
 use ottla_types::record::{BatchPlace, StoredBatch};
 
 /// A batch and the number of its range.
@@ -81,7 +81,7 @@ impl Job {
         let bytes = match batch.place {
             BatchPlace::Log { position, .. } => {
                 let bytes = window.get(position);
-                check(batch, bytes).map_err(|what| JobError::Damaged { position: position.0, what })?;
+                check_batch(batch, bytes).map_err(|what| JobError::Damaged { position: position.0, what })?;
                 bytes
             }
             BatchPlace::Marker(says) => {
@@ -122,17 +122,6 @@ fn fitting(batches: &[RangedBatch<'_>], most: u64) -> usize {
         bytes <= most
     };
     batches.iter().take_while(|batch| fits(batch)).count().max(1).min(batches.len())
-}
-
-/// Whether these are the bytes of the batch, whole.
-fn check(batch: &StoredBatch, bytes: &[u8]) -> Result<(), String> {
-    let head = BatchHead::read(bytes).map_err(|fault| fault.to_string())?;
-    let is_it = head.size == bytes.len()
-        && (head.base_offset, head.last_offset) == (batch.base_offset, batch.last_offset);
-    if !is_it {
-        return Err(format!("it does not contain the batch at offset {}", batch.base_offset.0));
-    }
-    if head.matches(bytes) { Ok(()) } else { Err("the checksum of a batch does not match".to_owned()) }
 }
 
 fn begin(number: usize, range: &TailRange, output: &mut Output) -> Result<Open, JobError> {

@@ -1,15 +1,18 @@
-//! `ottla log dump`: the runs, part by part and batch by batch.
+//! `ottla log dump`: the runs and the adopted segments, batch by batch.
 
 use super::line::records;
 use super::location;
 use super::printer::Printer;
 use crate::failure::Failure;
 use crate::output::out::counted;
-use ottla_salvage::{Folder, Part, PartBatch, PartItem, batches, runs};
+use ottla_salvage::{
+    AdoptedBatch, AdoptedSegment, Folder, Part, PartBatch, PartItem, adopted_segments, batches, runs,
+};
+use ottla_types::record::BatchPlace;
 use ottla_wire::batch::BatchHeader;
 use serde_json::{Value, json};
 
-/// Prints every run. The batches of a part that the log does not refer to are left out: its space may have been freed.
+/// Prints every run and index. The batches of dead parts are left out, because their space may have been freed.
 pub(super) fn print_runs(printer: &mut Printer<'_>, folder: &Folder) -> Result<(), Failure> {
     for run in runs(folder)? {
         let run = run?;
@@ -29,10 +32,53 @@ pub(super) fn print_runs(printer: &mut Printer<'_>, folder: &Folder) -> Result<(
             printer.run_part(folder, file, part)?;
         }
     }
-    Ok(())
+    adopted_segments(folder)?.try_for_each(|segment| printer.adopted_segment(folder, segment?))
 }
 
 impl Printer<'_> {
+    /// The batches of a segment without holes have already been printed with its groups.
+    fn adopted_segment(&mut self, folder: &Folder, segment: AdoptedSegment) -> Result<(), Failure> {
+        let AdoptedSegment { index, has_holes, batches } = segment;
+        let batches = match batches {
+            Ok(batches) => batches,
+            Err(damage) => return self.damage(&damage),
+        };
+        if !self.filter.is_set() {
+            let holes = if has_holes { "with" } else { "without" };
+            let text =
+                format!("index of a segment {holes} holes; live batches and markers: {}", batches.len());
+            let object = json!({ "what": "index", "file": index, "offset": 0, "batches": batches.len(), "holes": has_holes });
+            self.show(&index, 0, &text, object)?;
+        }
+        batches.iter().filter(|_| has_holes).try_for_each(|batch| self.adopted_batch(folder, &index, batch))
+    }
+
+    fn adopted_batch(&mut self, folder: &Folder, index: &str, batch: &AdoptedBatch) -> Result<(), Failure> {
+        let AdoptedBatch { partition: at, stored, .. } = *batch;
+        if !self.filter.fits_part(at, stored.last_offset, &self.names) {
+            return Ok(());
+        }
+        let kind = match stored.place {
+            BatchPlace::Marker(marker) if marker.commit => "commit marker",
+            BatchPlace::Marker(_) => "abort marker",
+            BatchPlace::Log { .. } | BatchPlace::Object { .. } => "batch",
+        };
+        let location = batch.location(folder);
+        let (file, offset) = location.as_ref().map_or((index, 0), |found| (&found.file, found.offset));
+        let text =
+            format!("adopted {kind} of {} at offset {}", self.names.partition(at), stored.base_offset.0);
+        let object = json!({
+            "what": "adopted", "kind": kind, "file": file, "offset": offset, "name": self.names.topic(at.topic),
+            "partition": at.partition, "base_offset": stored.base_offset.0,
+        });
+        self.show(file, offset, &text, object)?;
+        match location.as_ref().map(|location| batch.read(folder, location)).transpose()? {
+            Some(Ok(read)) => self.run_batch(file, &read),
+            Some(Err(damage)) => self.damage(&damage),
+            None => Ok(()),
+        }
+    }
+
     fn show(&mut self, file: &str, offset: u64, text: &str, object: Value) -> Result<(), Failure> {
         if self.show.output.is_json() {
             return Ok(self.out.json_line(&object)?);

@@ -1,15 +1,10 @@
-//! Plans for the erasure of deleted records: what a deletion leaves in files, and which live batches share those files.
+//! Finds out where a deletion leaves records that have to be erased.
 
-use super::TailRange;
-use super::adopt::position;
+use super::position;
 use crate::catalog::Catalog;
 use crate::partitions::{Partition, Partitions};
 use ottla_types::record::{BatchPlace, CatalogRecord, LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Offset, TopicPartition};
-use std::collections::BTreeSet;
-
-/// The segments whose adopted batches one job rewrites.
-const SEGMENTS_PER_PLAN: usize = 2;
 
 /// Where the batches are that one record deletes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,8 +13,8 @@ pub struct Deletion {
     pub last_run: Option<u64>,
     /// Some of them are in the tail.
     pub touches_tail: bool,
-    /// The last one that is not behind all segments with adopted batches.
-    pub among_adopted: Option<LogPosition>,
+    /// The position of the last one that is in the log.
+    pub last_in_log: Option<LogPosition>,
 }
 
 impl Deletion {
@@ -27,7 +22,7 @@ impl Deletion {
         Deletion {
             last_run: self.last_run.max(other.last_run),
             touches_tail: self.touches_tail || other.touches_tail,
-            among_adopted: self.among_adopted.max(other.among_adopted),
+            last_in_log: self.last_in_log.max(other.last_in_log),
         }
     }
 }
@@ -50,30 +45,18 @@ impl Partitions {
     }
 
     fn deletion_below(&self, partition: &Partition, end: Offset) -> Option<Deletion> {
-        let last_adopted = self.live.adopted_segments().next_back();
         let parts = partition.parts().iter().take_while(|part| part.base_offset < end);
-        let parts = parts.map(|part| Deletion { last_run: Some(part.run), ..Deletion::default() });
+        let parts = parts.map(|part| match part.adopted() {
+            Some(place) => Deletion { last_in_log: Some(place.end), ..Deletion::default() },
+            None => Deletion { last_run: Some(part.run), ..Deletion::default() },
+        });
         let batches = partition.tail().take_while(|batch| batch.last_offset < end);
         let batches =
             batches.filter(|batch| !matches!(batch.place, BatchPlace::Marker(_))).map(|batch| Deletion {
                 last_run: None,
-                touches_tail: batch.last_offset >= partition.index.adopted_end,
-                among_adopted: position(&batch)
-                    .filter(|position| Some(self.live.segment_of(*position)) <= last_adopted),
+                touches_tail: batch.last_offset >= partition.index.unindexed_end,
+                last_in_log: position(&batch),
             });
         parts.chain(batches).reduce(Deletion::and)
-    }
-
-    /// The next adopted batches to rewrite, so that the segments up to `last` become dead. Empty if none remains.
-    pub fn plan_adopted_through(
-        &self,
-        catalog: &Catalog,
-        last: u64,
-        damaged: &BTreeSet<u64>,
-    ) -> Vec<TailRange> {
-        let segments = self.live.adopted_segments().take_while(|segment| *segment <= last);
-        let segments: BTreeSet<u64> =
-            segments.filter(|segment| !damaged.contains(segment)).take(SEGMENTS_PER_PLAN).collect();
-        if segments.is_empty() { Vec::new() } else { self.plan_segments(catalog, &segments) }
     }
 }

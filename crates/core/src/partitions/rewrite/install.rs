@@ -45,6 +45,13 @@ impl Partitions {
 fn fit(partition: &Partition, install: Install) -> Option<PartsInstalled> {
     let Install { partition: at, from, to, bytes, parts } = install;
     let start = partition.log_start();
+    if parts.first().is_some_and(|part| part.adopted().is_some()) {
+        // An adopted part has no copy of its batches, so it must not claim any that have been released meanwhile.
+        let previous = partition.parts_from(from).first().filter(|part| part.base_offset <= to);
+        if start > from || previous.is_some_and(|part| part.adopted().is_none()) {
+            return None;
+        }
+    }
     let held = partition.held(from, to);
     let unchanged = if start <= from { held == bytes } else { held > 0 && held <= bytes };
     let parts = parts.into_iter().filter(|part| part.last_offset >= start).collect();

@@ -1,8 +1,7 @@
 //! Divides a flush that is too large for one job by log position. Partitions are interleaved in the log, so jobs that
 //! divided the partitions among themselves would each read all of it.
 
-use super::adopt::position;
-use super::{TailPlan, TailRange, ends_by};
+use super::{TailPlan, TailRange, ends_by, position};
 use crate::partitions::Partitions;
 use crate::partitions::batch_size::size;
 use ottla_types::LogPosition;
@@ -34,7 +33,11 @@ impl TailPlan {
             return false;
         }
         let end_after = |first| Some(LogPosition(position(first)?.0 + max_bytes.max(size(first).into())));
-        let Some(end) = self.oldest_in_log().and_then(end_after) else { return false };
+        self.oldest_in_log().and_then(end_after).is_some_and(|end| self.keep_before(end))
+    }
+
+    /// Drops the batches that reach beyond `end`, and returns whether there were any.
+    pub(crate) fn keep_before(&mut self, end: LogPosition) -> bool {
         let mut has_dropped = false;
         self.ranges.retain_mut(|range| {
             let kept = range.batches.iter().take_while(|batch| ends_by(batch, end)).count();

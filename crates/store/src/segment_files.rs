@@ -11,9 +11,10 @@
 
 use crate::buffer::Pool;
 use crate::medium::{Medium, MediumFile, not_found};
-use crate::names::{Listing, segment_name, spare_name};
+use crate::names::{Listing, holes_name, index_name, segment_name, spare_name};
 use ottla_disk_format::{BLOCK, Identity, SegmentHeader};
 use ottla_sync::{Mutex, MutexGuard};
+use ottla_types::debug_check;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::ops::RangeInclusive;
@@ -56,6 +57,10 @@ struct SegmentTable {
     leftover: BTreeSet<u64>,
     /// Numbers in the names of spares.
     spares: BTreeSet<u64>,
+    /// The names of the indexes and the lists of holes that belong to segments in use.
+    companions: BTreeSet<String>,
+    /// Those whose segment is gone. A start leaves them alone, because the segment may be missing by mistake.
+    orphans: Vec<String>,
 }
 
 impl SegmentTable {
@@ -75,7 +80,14 @@ impl SegmentTable {
 
 impl SegmentFiles {
     pub(crate) fn new(medium: Arc<dyn Medium>, identity: Identity, listing: &Listing) -> SegmentFiles {
+        let companions = |has_segment| {
+            let all = listing.companions.iter();
+            all.filter(move |(_, segment)| listing.segments.contains(segment) == has_segment)
+                .map(|(name, _)| name.clone())
+        };
         let table = SegmentTable {
+            companions: companions(true).collect(),
+            orphans: companions(false).collect(),
             live: listing.segments.iter().map(|number| (*number, None)).collect(),
             opened: VecDeque::new(),
             leftover: BTreeSet::new(),
@@ -102,6 +114,27 @@ impl SegmentFiles {
 
     pub(crate) fn is_live(&self, number: u64) -> bool {
         self.table().live.contains_key(&number)
+    }
+
+    pub(crate) fn has_companion(&self, name: &str) -> bool {
+        self.table().companions.contains(name)
+    }
+
+    /// Call this before creating a file that has to be removed with its segment.
+    pub(crate) fn add_companion(&self, segment: u64, name: String) {
+        let mut table = self.table();
+        debug_check!(table.live.contains_key(&segment), "{name} has no segment");
+        table.orphans.retain(|orphan| *orphan != name);
+        table.companions.insert(name);
+    }
+
+    /// The segments must be gone for good, because without its list a hole would look like damage.
+    fn remove_orphans(&self) -> io::Result<()> {
+        let orphans = std::mem::take(&mut self.table().orphans);
+        orphans.iter().try_for_each(|name| match self.medium.remove(name) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            other => other,
+        })
     }
 
     /// Opens a segment in use.
@@ -250,7 +283,11 @@ impl SegmentFiles {
         drop(table);
         let most = self.most_spares();
         let mut table = self.table();
-        let keep = table.spares.len() < most && table.spares.insert(number);
+        // A file with holes has lost its space, and would be fragmented if it were filled again.
+        let has_holes = table.companions.contains(&holes_name(number));
+        let orphans = [index_name(number), holes_name(number)].map(|name| table.companions.take(&name));
+        table.orphans.extend(orphans.into_iter().flatten());
+        let keep = !has_holes && table.spares.len() < most && table.spares.insert(number);
         drop(table);
         if keep {
             self.medium.rename(&segment_name(number), &spare_name(number))?;
@@ -258,7 +295,8 @@ impl SegmentFiles {
             self.medium.remove(&segment_name(number))?;
         }
         self.trim_spares()?;
-        self.medium.sync_names()
+        self.medium.sync_names()?;
+        self.remove_orphans()
     }
 
     /// Whether there are spares that a fuller disk would have no room for.

@@ -1,0 +1,141 @@
+//! Verification, backups and salvage of adopted segments, with holes and without.
+
+use crate::rewrite::world::{SEGMENT, World, at};
+use ottla_salvage::{Folder, Remaining, verify, write_folder};
+use ottla_store::testing::{Fault, FaultMedium};
+use ottla_store::{Medium, back_up};
+use std::sync::Arc;
+
+const INDEX: &str = "index-000000000003";
+
+/// Topic 1 has transactions, and shares its segments with topic 2.
+fn filled() -> World {
+    let mut world = World::new(&[("ottla.adopt.min.batch.bytes", "0")]);
+    (1..=2).for_each(|topic| world.create(topic, &[]));
+    let mut owner = world.init();
+    for round in 0..16 {
+        (0..2).for_each(|sequence| world.produce_in(1, 7500, owner, sequence));
+        world.produce(2, 7500).unwrap();
+        owner = world.end(owner, round % 3 > 0);
+    }
+    world.run(5);
+    assert_eq!(world.files(INDEX).len(), 1);
+    world
+}
+
+fn with_holes() -> World {
+    let mut world = filled();
+    world.delete(2);
+    world.run(60);
+    assert_eq!(world.files("holes-000000000003").len(), 1);
+    world
+}
+
+fn folder(world: &World) -> Folder {
+    Folder::open(Arc::new(world.medium.clone())).unwrap()
+}
+
+pub(crate) fn damaged_files(world: &World) -> Vec<String> {
+    let mut files =
+        Vec::from_iter(verify(&folder(world)).unwrap().faults.into_iter().map(|fault| fault.location.file));
+    files.dedup();
+    files
+}
+
+fn start_on(medium: FaultMedium) -> World {
+    let mut world = World::new(&[]);
+    world.medium = medium;
+    world.restart(false);
+    world
+}
+
+/// Also returns the offsets of topic 1 that are reported as lost.
+fn salvage(world: &World) -> (World, Vec<(i64, i64)>) {
+    let folder = folder(world);
+    let mut remaining = Remaining::of(&folder).unwrap();
+    let target = tempfile::tempdir().unwrap();
+    write_folder(&folder, &remaining, target.path()).unwrap();
+    let medium = FaultMedium::new(2);
+    for entry in target.path().read_dir().unwrap().map(Result::unwrap) {
+        let file = medium.create(entry.file_name().to_str().unwrap()).unwrap();
+        file.write_at(&std::fs::read(entry.path()).unwrap(), 0).unwrap();
+    }
+    (start_on(medium), remaining.lost.remove(&at(1)).unwrap_or_default())
+}
+
+#[test]
+fn holes_are_no_damage_and_survive_a_backup_and_a_salvage() {
+    for world in [filled(), with_holes()] {
+        let backup = FaultMedium::new(2);
+        back_up(&(Arc::new(world.medium.clone()) as Arc<dyn Medium>), &backup, &mut |_| {}).unwrap();
+        for copy in [&world, &start_on(backup), &salvage(&world).0] {
+            assert_eq!(damaged_files(copy), [""; 0]);
+            assert_eq!(copy.batches(at(1)), world.batches(at(1)));
+        }
+    }
+}
+
+#[test]
+fn a_damaged_batch_is_reported_and_is_all_that_a_salvage_loses() {
+    for world in [filled(), with_holes()] {
+        let mut expected = world.batches(at(1));
+        let position = world.position_of(1, 18);
+        let segment = Folder::segment_name(position / SEGMENT);
+        world.medium.damage(&segment, (position % SEGMENT) as usize + 1000, b"x");
+        assert_eq!(damaged_files(&world), [segment]);
+        let (copy, lost) = salvage(&world);
+        expected.remove(18);
+        assert_eq!((copy.batches(at(1)), lost), (expected, vec![(18, 18)]));
+    }
+}
+
+#[test]
+fn a_salvage_finds_the_batches_of_a_damaged_or_missing_index_in_its_segment() {
+    for is_missing in [false, true] {
+        let world = filled();
+        let expected = world.batches(at(1));
+        if is_missing {
+            world.medium.remove(INDEX).unwrap()
+        } else {
+            world.medium.damage(INDEX, 20, b"xx")
+        }
+        assert_eq!(damaged_files(&world), [INDEX]);
+        let (copy, lost) = salvage(&world);
+        assert_eq!((copy.batches(at(1)), lost), (expected, vec![]));
+    }
+}
+
+#[test]
+fn a_damaged_index_fails_only_the_reads_that_need_it() {
+    let world = filled();
+    let segments =
+        Vec::from_iter((0..30).step_by(3).map(|offset| (offset, world.position_of(1, offset) / SEGMENT)));
+    world.medium.damage(INDEX, 20, b"xx");
+    for (offset, segment) in segments {
+        let error = world.read(&world.plan(at(1), offset, 1)).err();
+        assert_eq!(
+            error.map(|error| error.to_string().contains(INDEX)),
+            (segment == 3).then_some(true),
+            "{offset}"
+        );
+    }
+}
+
+#[test]
+fn a_power_failure_during_a_sweep_leaves_no_damage() {
+    let mut original = filled();
+    original.delete(2);
+    let expected = original.batches(at(1));
+    for step in 1..=30 {
+        let mut world = start_on(original.medium.fork(step));
+        while world.files("holes-").is_empty() {
+            assert!(world.now < original.now, "nothing is swept");
+            world.run(1);
+        }
+        world.medium.fail_at(world.medium.steps() + step, Fault::Crash);
+        world.run(10);
+        assert!(!world.medium.is_alive());
+        world.restart(true);
+        assert_eq!((damaged_files(&world), world.batches(at(1))), (vec![], expected.clone()), "{step}");
+    }
+}

@@ -1,0 +1,109 @@
+//! Which batches stay in their segments, how many parts they take, and when they are copied after all.
+
+use crate::maintenance::host::{DISK, HOUR, Host, MIB, MINUTE, at};
+use ottla_core::maintenance::JobKind::{Flush, Merge, Reclaim};
+use ottla_core::maintenance::Storage;
+use ottla_types::record::{AdoptedPlace, BatchesAdopted};
+
+const MEDIUM: u64 = 16_000;
+const SMALL_DISK: Storage = Storage { segment_bytes: 4 * MIB, has_bucket: false };
+
+fn host(storage: Storage) -> Host {
+    let buffer = (storage.segment_bytes / 2).to_string();
+    Host::adopting(storage, &[("ottla.tail.max.bytes", "1"), ("ottla.rewrite.buffer.bytes", &buffer)])
+}
+
+/// Produces to the partitions of topic 1 in turn, and lets `millis` pass after each round.
+fn fill(host: &mut Host, rounds: u64, partitions: i32, bytes: u64, millis: i64) {
+    for _ in 0..rounds {
+        (0..partitions).for_each(|partition| host.produce(at(1, partition), bytes));
+        host.pass(millis);
+    }
+}
+
+#[test]
+fn only_tiny_batches_quiet_partitions_and_compacted_topics_are_copied() {
+    let cases = [
+        (12, MEDIUM, "delete", true),
+        (200, MEDIUM, "delete", true),
+        (1000, MEDIUM, "delete", false),
+        (1000, 70_000, "delete", true),
+        (200, 7000, "delete", false),
+        (12, MIB, "compact", false),
+    ];
+    for (partitions, bytes, policy, stays) in cases {
+        let mut host = host(DISK);
+        host.create(1, partitions, &[("cleanup.policy", policy)]);
+        fill(&mut host, 400 * MIB / bytes / partitions as u64, partitions, bytes, 1000);
+        let outcome = (host.written(Flush) == 0, host.shard.partitions().adopted_bytes() > 0);
+        assert_eq!(outcome, (stays, stays), "{partitions} partitions, {bytes} bytes, {policy}");
+    }
+}
+
+#[test]
+fn parts_grow_across_segments_in_which_they_have_no_batch() {
+    let mut host = host(SMALL_DISK);
+    host.create(1, 1, &[("retention.ms", "-1")]);
+    host.create(2, 1, &[("retention.ms", "-1")]);
+    for _ in 0..15 {
+        host.produce(at(2, 0), 100_000);
+        fill(&mut host, 400, 1, 1_000_000, 100);
+    }
+    let spans =
+        host.partition(at(2, 0)).parts().iter().map(|part| part.adopted().unwrap().segments().count() as u64);
+    assert!(matches!(Vec::from_iter(spans)[..], [1000..=AdoptedPlace::MAX_SEGMENTS, _]));
+    assert_eq!(host.written(Flush) + host.written(Merge) + host.written(Reclaim), 0);
+}
+
+#[test]
+fn partitions_of_any_rate_expire_together_and_at_most_a_span_late() {
+    let mut host = host(SMALL_DISK);
+    host.create(1, 4, &[("retention.ms", &(32 * HOUR).to_string())]);
+    for _ in 0..40 * 60 {
+        for partition in [0, 0, 1, 0, 2, 0, 1, 0, 3] {
+            host.produce(at(1, partition), 100_000);
+        }
+        host.pass(MINUTE);
+    }
+    let minutes = host.partition(at(1, 3)).bytes() / 100_000;
+    assert!((32 * 60..=33 * 60 + 5).contains(&minutes), "{minutes}");
+    // One for each span that has ended within a segment.
+    assert!((1..=8).contains(&host.store.segments.holes), "{}", host.store.segments.holes);
+    assert_eq!(host.written(Reclaim), 0);
+}
+
+#[test]
+fn a_partition_that_is_adopted_now_and_then_is_merged() {
+    let mut host = Host::adopting(
+        SMALL_DISK,
+        &[("ottla.tail.max.bytes", "1"), ("ottla.rewrite.buffer.bytes", "2097152")],
+    );
+    (1..=2).for_each(|topic| host.create(topic, 1, &[]));
+    for round in 0..300 {
+        host.produce(at(2, 0), [MEDIUM, 100][round % 2]);
+        fill(&mut host, 4, 1, 1_000_000, 1000);
+    }
+    assert!(host.partition(at(2, 0)).parts().len() < 80, "{}", host.partition(at(2, 0)).parts().len());
+}
+
+#[test]
+fn unindexed_batches_become_parts_without_a_copy_unless_their_segment_is_mostly_dead() {
+    for (live_partitions, is_copied) in [(4, false), (1, true)] {
+        let mut host = host(SMALL_DISK);
+        host.create(1, 4, &[]);
+        (0..400).for_each(|batch| host.produce(at(1, batch % 4), 104_000));
+        for partition in (0..4).map(|partition| at(1, partition)) {
+            let end = host.partition(partition).next_offset();
+            host.apply(&BatchesAdopted { partition, end, segment_bytes: 4 << 20 }.into(), false);
+        }
+        (live_partitions..4).for_each(|partition| host.purge(at(1, partition), 0));
+        // An upgrade may be interrupted by a restart from a snapshot.
+        let mut restored = ottla_core::Shard::new(Default::default());
+        host.shard.snapshot().iter().for_each(|row| restored.restore(row));
+        assert_eq!(restored.partitions().unindexed(), host.shard.partitions().unindexed());
+        host.restart();
+        host.pass(MINUTE);
+        assert_eq!(host.shard.partitions().unindexed().batches, 0);
+        assert_eq!((host.partition(at(1, 0)).bytes(), host.written(Reclaim) > 0), (100 * 104_000, is_copied));
+    }
+}

@@ -1,0 +1,144 @@
+//! Reads what is left of adopted parts. Where an index is damaged, the records in its segment take its place.
+
+use crate::SalvageError;
+use crate::batch::read;
+use crate::lost_offsets::OffsetRange;
+use bytes::Bytes;
+use ottla_core::catalog::LEADER_EPOCH;
+use ottla_disk_format::record::decode;
+use ottla_store::RunError;
+use ottla_store::inspect::Folder;
+use ottla_types::record::{
+    BatchPlace, LogRecord, Marker, PartitionRecord, RunPart, StoredBatch, TransactionRecord,
+};
+use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
+use ottla_wire::batch::{EndMarker, control_batch, patch_leader_epoch};
+use std::collections::BTreeMap;
+
+type Recorded = BTreeMap<TopicPartition, Vec<StoredBatch>>;
+
+pub(crate) struct AdoptedSalvage<'f> {
+    folder: &'f Folder,
+    /// The batches of each segment that had to be searched without its index.
+    searched: BTreeMap<u64, Recorded>,
+    /// Why indexes cannot be read, by segment.
+    pub(crate) damage: BTreeMap<u64, String>,
+}
+
+impl<'f> AdoptedSalvage<'f> {
+    pub(crate) fn new(folder: &'f Folder) -> AdoptedSalvage<'f> {
+        AdoptedSalvage { folder, searched: BTreeMap::new(), damage: BTreeMap::new() }
+    }
+
+    /// Passes the intact batches and markers of a part to `sink`, in order. Returns the offsets that are lost.
+    pub(crate) fn salvage(
+        &mut self,
+        at: TopicPartition,
+        part: &RunPart,
+        sink: &mut dyn FnMut(&[u8]) -> Result<(), RunError>,
+    ) -> Result<Vec<OffsetRange>, SalvageError> {
+        let mut gaps = Vec::new();
+        let mut next = part.base_offset;
+        let mut found_bytes = 0;
+        for batch in self.list(at, part)?.into_values() {
+            let bytes = match batch.place {
+                BatchPlace::Marker(marker) => marker_bytes(&marker, batch.base_offset),
+                _ => read(self.folder, &batch)?.ok().flatten().map(|batch| batch.bytes().clone()),
+            };
+            let Some(bytes) =
+                bytes.filter(|_| next <= batch.base_offset && batch.last_offset <= part.last_offset)
+            else {
+                continue;
+            };
+            sink(&bytes).map_err(|error| SalvageError::Write(error.into()))?;
+            gaps.extend((next < batch.base_offset).then_some((next.0, batch.base_offset.0 - 1)));
+            next = batch.last_offset.plus(1);
+            found_bytes += bytes.len() as u64;
+        }
+        gaps.extend((next <= part.last_offset).then_some((next.0, part.last_offset.0)));
+        // An imported partition can have gaps of its own.
+        Ok(if found_bytes == part.bytes { Vec::new() } else { gaps })
+    }
+
+    /// The batches that may belong to a part, by their base offset.
+    fn list(
+        &mut self,
+        at: TopicPartition,
+        part: &RunPart,
+    ) -> Result<BTreeMap<Offset, StoredBatch>, SalvageError> {
+        let mut batches = BTreeMap::new();
+        let Some(place) = part.adopted() else { return Ok(batches) };
+        for segment in place.segments() {
+            let listed = self.folder.adopted().visit_segment(segment, place, Offset(0), &mut |batch| {
+                batches.insert(batch.base_offset, batch);
+                true
+            });
+            match listed {
+                Ok(()) => continue,
+                Err(error @ RunError::Medium { .. }) => return Err(SalvageError::Run(error)),
+                Err(error) => self.damage.insert(segment, error.to_string()),
+            };
+            // The record of a marker can be in a neighbour of the segment whose index lists it.
+            for near in segment.saturating_sub(1)..=segment + 1 {
+                if !self.searched.contains_key(&near) {
+                    let recorded = search(self.folder, near)?;
+                    self.searched.insert(near, recorded);
+                }
+                for batch in self.searched[&near].get(&at).into_iter().flatten() {
+                    batches.entry(batch.base_offset).or_insert(*batch);
+                }
+            }
+        }
+        Ok(batches)
+    }
+}
+
+/// The batches and markers that the records of a segment append.
+fn search(folder: &Folder, segment: u64) -> Result<Recorded, SalvageError> {
+    let geometry = folder.identity().geometry;
+    let mut recorded = Recorded::new();
+    let mut add = |at, base_offset, last_offset, place| {
+        let batch = StoredBatch {
+            base_offset,
+            last_offset,
+            max_timestamp: Millis::NONE,
+            appended: Millis::NONE,
+            place,
+        };
+        recorded.entry(at).or_default().push(batch);
+    };
+    for (position, entry) in folder.fragments(geometry.start_of(segment), geometry.end_of(segment))? {
+        let Ok(decoded) = decode(&entry) else { continue };
+        match (decoded.record, decoded.payload) {
+            (LogRecord::Partitions(PartitionRecord::BatchAppended(batch)), Some(payload)) => {
+                let last_offset = batch.base_offset.plus(batch.summary.last_offset_delta.into());
+                let position = LogPosition(position + 4 + payload as u64);
+                add(
+                    batch.partition,
+                    batch.base_offset,
+                    last_offset,
+                    BatchPlace::Log { position, size: batch.summary.size },
+                );
+            }
+            (LogRecord::Partitions(PartitionRecord::MarkerAppended(one)), _) => {
+                add(one.partition, one.offset, one.offset, BatchPlace::Marker(one.marker));
+            }
+            (LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)), _) => {
+                for (at, offset) in &ended.partitions {
+                    add(*at, *offset, *offset, BatchPlace::Marker(ended.marker));
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(recorded)
+}
+
+fn marker_bytes(marker: &Marker, offset: Offset) -> Option<Bytes> {
+    let &Marker { commit, producer_id, producer_epoch, coordinator_epoch, at } = marker;
+    let end =
+        EndMarker { commit, producer_id: producer_id.0, producer_epoch: producer_epoch.0, coordinator_epoch };
+    let mut batch = control_batch(&end, offset.0, at.0).ok()?.to_vec();
+    patch_leader_epoch(&mut batch, LEADER_EPOCH);
+    Some(batch.into())
+}
