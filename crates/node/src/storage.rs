@@ -118,6 +118,8 @@ fn settings(config: &Config) -> Result<Settings, BadConfig> {
     if config.storage == Storage::Memory {
         // There are no files to erase records from.
         config.broker.entry("ottla.erase.delay.ms".to_owned()).or_insert_with(|| "-1".to_owned());
+        // Memory is freed in chunks of 64 KiB, so a hole in place of a smaller batch would free nothing.
+        config.broker.entry("ottla.adopt.min.batch.bytes".to_owned()).or_insert_with(|| "524288".to_owned());
     }
     config.settings()
 }
