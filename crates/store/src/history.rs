@@ -66,6 +66,8 @@ pub(crate) struct History {
     checkpoints: Vec<Checkpoint>,
     /// The manifests to delete. A checkpoint counts until that is done.
     expired: BTreeSet<u64>,
+    /// The expired checkpoints that the bucket refuses to delete, each with the number of checkpoints added since.
+    undeletable: BTreeMap<u64, u8>,
     releases: BTreeMap<StorageUnit, Release>,
     /// The units that the host of this process has released, and that are not freed yet.
     waiting: BTreeSet<StorageUnit>,
@@ -164,9 +166,10 @@ impl History {
     pub(crate) fn manifest_with(&self, checkpoint: &Checkpoint, log_id: u64) -> Manifest {
         // An archive may never receive the records after the checkpoint.
         let releases = self.releases.iter().filter(|(_, release)| release.position <= checkpoint.position);
+        let kept = self.checkpoints.iter().filter(|one| !self.undeletable.contains_key(&one.position));
         Manifest {
             log_id,
-            checkpoints: self.checkpoints.iter().chain([checkpoint]).cloned().collect(),
+            checkpoints: kept.chain([checkpoint]).cloned().collect(),
             releases: releases.map(|(unit, release)| (*unit, *release)).collect(),
         }
     }
@@ -174,6 +177,10 @@ impl History {
     /// Call this when the manifest of the checkpoint is durable.
     pub(crate) fn add(&mut self, checkpoint: Checkpoint) {
         self.checkpoints.push(checkpoint);
+        // The first manifest may have been on its way already, but the second one is certain to leave them out.
+        self.undeletable.values_mut().for_each(|added| *added += 1);
+        self.checkpoints.retain(|one| self.undeletable.get(&one.position).is_none_or(|added| *added < 2));
+        self.undeletable.retain(|_, added| *added < 2);
         let horizon = self.horizon();
         self.releases.retain(|unit, release| {
             let is_over = release.position <= horizon && !self.waiting.contains(unit);
@@ -186,7 +193,18 @@ impl History {
     /// Gives up the states before this value of [`Checkpoint::elapsed`].
     pub(crate) fn expire_before(&mut self, elapsed: Millis) {
         let replaced = self.checkpoints.windows(2).take_while(|pair| pair[1].elapsed <= elapsed);
-        self.expired.extend(replaced.map(|pair| pair[0].position));
+        let positions = replaced.map(|pair| pair[0].position);
+        self.expired.extend(positions.filter(|position| !self.undeletable.contains_key(position)));
+    }
+
+    /// Lets a checkpoint whose objects cannot be deleted expire by leaving it out of the next manifests. Returns false
+    /// if there will be none.
+    pub(crate) fn expire_by_omission(&mut self, position: u64) -> bool {
+        if self.is_on {
+            self.expired.remove(&position);
+            self.undeletable.insert(position, 0);
+        }
+        self.is_on
     }
 
     pub(crate) fn expire_all(&mut self) {

@@ -72,7 +72,7 @@ impl LogCore {
         Ok(true)
     }
 
-    /// Returns false if the bucket keeps the checkpoint. Its objects are then counted as undeleted, and tried again.
+    /// Returns false if the checkpoint cannot expire yet. Objects that the bucket keeps are counted, and tried again.
     fn delete_checkpoint(&self, position: u64) -> Result<bool, LogFailure> {
         let explain = |file: String, outcome: std::io::Result<()>| match outcome {
             Err(error) if error.kind() != ErrorKind::NotFound => {
@@ -88,8 +88,11 @@ impl LogCore {
             }
             // A manifest promises nothing without its snapshot, so a hold on it need not stop the expiry.
             let is_needed_for_replay = self.lock().snapshots.contains(&position);
-            if is_needed_for_replay || delete_durably(snapshot_name(position)).is_err() {
+            if is_needed_for_replay {
                 return Ok(false);
+            }
+            if delete_durably(snapshot_name(position)).is_err() {
+                return Ok(self.history.lock().expire_by_omission(position));
             }
         }
         let state = self.lock();

@@ -39,20 +39,39 @@ fn c_45_a_claim_that_cannot_be_deleted_does_not_stop_the_copy_of_the_wal() {
     assert_eq!((keys(&bucket, CLAIM_FOLDER).len(), log.reader().undeleted_objects()), (1, Some(0)));
 }
 
+fn add_checkpoints(log: &mut Log, times: std::ops::Range<i64>) {
+    for elapsed in times.map(Millis) {
+        write(log, &[small(1)]);
+        let end = log.end();
+        log.snapshotter().write(end, &mut std::iter::empty()).unwrap();
+        let checkpoint = Checkpoint { position: end.0, whole: end.0, elapsed, ..Checkpoint::default() };
+        log.snapshotter().add_checkpoint(checkpoint).unwrap();
+    }
+}
+
 #[test]
-fn a_checkpoint_expires_unless_both_of_its_objects_are_held() {
+fn a_checkpoint_that_cannot_be_deleted_expires_with_the_next_manifests() {
+    let bucket = MemoryBucket::new(1);
+    let (mut log, _) = open(bucket.client()).unwrap();
+    log.begin_history();
+    add_checkpoints(&mut log, 0..5);
+    bucket.set_held(keys(&bucket, "snap/")[..2].to_vec());
+    log.expire_history(Millis(3));
+    pass_minutes(&bucket, &mut log);
+    add_checkpoints(&mut log, 5..7);
+    assert_eq!((log.history_span(), log.reader().undeleted_objects()), (Some(Millis(3)), Some(2)));
+    log.close().unwrap();
+    assert_eq!(open(bucket.client()).unwrap().0.history_span(), Some(Millis(3)));
+}
+
+#[test]
+fn a_checkpoint_expires_at_once_unless_both_of_its_objects_are_held() {
     // The first key is the oldest snapshot, and the second is its manifest.
     for (held, span) in [(0..1, 1), (1..2, 1), (0..2, 4)] {
         let bucket = MemoryBucket::new(1);
         let (mut log, _) = open(bucket.client()).unwrap();
         log.begin_history();
-        for elapsed in (0..5).map(Millis) {
-            write(&mut log, &[small(1)]);
-            let end = log.end();
-            log.snapshotter().write(end, &mut std::iter::empty()).unwrap();
-            let checkpoint = Checkpoint { position: end.0, whole: end.0, elapsed, ..Checkpoint::default() };
-            log.snapshotter().add_checkpoint(checkpoint).unwrap();
-        }
+        add_checkpoints(&mut log, 0..5);
         let checkpoints = keys(&bucket, "snap/");
         assert_eq!(checkpoints[1], format!("{}.history", checkpoints[0]));
         bucket.set_held(checkpoints[held.clone()].to_vec());
