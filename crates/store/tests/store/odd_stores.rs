@@ -39,6 +39,7 @@ fn c_45_a_claim_that_cannot_be_deleted_does_not_stop_the_copy_of_the_wal() {
     assert_eq!((keys(&bucket, CLAIM_FOLDER).len(), log.reader().undeleted_objects()), (1, Some(0)));
 }
 
+#[expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 fn add_checkpoints(log: &mut Log, times: std::ops::Range<i64>) {
     for elapsed in times.map(Millis) {
         write(log, &[small(1)]);
