@@ -11,7 +11,7 @@ use super::evacuation::EvacuationLane;
 use super::job::{JobFailure, JobReport, Sweep, Task};
 use super::limits::{RETRY_DELAY, ReplayBounds};
 use ottla_types::{LogPosition, Millis};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 /// The time for which a segment collects losses. A busy log often frees the whole segment meanwhile.
@@ -30,10 +30,15 @@ pub(super) struct SweepLane {
     pub(super) bounds: ReplayBounds,
     /// The segments of the parts that have died since the last poll, as the end of each range by its start.
     losses: BTreeMap<u64, u64>,
-    /// The segments that may have new dead batches, and when each is due.
-    dirty: BTreeMap<u64, Millis>,
-    /// Those of them that an erasure pass is waiting for.
+    /// The segments that may have new dead batches, and are still collecting losses.
+    delayed: BTreeSet<u64>,
+    /// The same segments, in the order in which they are due.
+    deadlines: VecDeque<(Millis, u64)>,
+    due: BTreeSet<u64>,
+    /// The due segments that an erasure pass is waiting for.
     awaited: BTreeSet<u64>,
+    /// The segments with a damaged index. Each erasure pass tries them again, so that none reports success.
+    damaged: BTreeSet<u64>,
     /// The segments with dead batches that the history keeps, each after the position of the earliest release.
     kept: BTreeSet<(LogPosition, u64)>,
     /// The newest segment that is due, but that a replay would still read.
@@ -55,16 +60,32 @@ impl SweepLane {
         let mut reached = 0;
         for (start, end) in std::mem::take(&mut self.losses) {
             for segment in start.max(reached)..end {
-                self.dirty.entry(segment).or_insert(now.after(SWEEP_DELAY));
+                self.delay(segment, now);
             }
             reached = reached.max(end);
+        }
+    }
+
+    fn delay(&mut self, segment: u64, now: Millis) {
+        if !self.due.contains(&segment) && self.delayed.insert(segment) {
+            self.deadlines.push_back((now.after(SWEEP_DELAY), segment));
+        }
+    }
+
+    fn end_delays(&mut self, mut is_due: impl FnMut(Millis) -> bool) {
+        while let Some(&(_, segment)) = self.deadlines.front().filter(|(deadline, _)| is_due(*deadline)) {
+            self.deadlines.pop_front();
+            self.delayed.remove(&segment);
+            self.due.insert(segment);
         }
     }
 
     /// Makes everything that has died so far due at once.
     pub(super) fn begin_erasure(&mut self, now: Millis) {
         self.collect_losses(now);
-        self.awaited = self.dirty.keys().copied().collect();
+        self.end_delays(|_| true);
+        self.due.append(&mut self.damaged);
+        self.awaited = self.due.clone();
         self.has_failed = false;
         if let Some(running) = &mut self.running {
             running.is_awaited = true;
@@ -85,9 +106,10 @@ impl SweepLane {
         evacuation: &mut EvacuationLane,
     ) -> Option<PlannedJob> {
         self.collect_losses(context.now);
+        self.end_delays(|deadline| context.conditions.is_scarce || context.has_reached(deadline));
         while let Some(&(_, segment)) = self.kept.first().filter(|(at, _)| *at <= self.bounds.history_start) {
             self.kept.pop_first();
-            self.dirty.insert(segment, context.now);
+            self.due.insert(segment);
         }
         if !self.kept.is_empty() {
             context.wake_at(context.now.after(RETRY_DELAY));
@@ -96,7 +118,7 @@ impl SweepLane {
             return None;
         }
         let segment = self.next_segment(context, pinned, evacuation)?;
-        self.dirty.remove(&segment);
+        self.due.remove(&segment);
         self.running = Some(Running { segment, is_awaited: self.awaited.remove(&segment) });
         let parts = context.shard.partitions().parts_in_segment(segment);
         let live = parts.filter_map(|(_, part)| part.adopted()).map(|place| place.start).collect();
@@ -114,11 +136,7 @@ impl SweepLane {
         let mut dead = Vec::new();
         let mut next = None;
         self.blocked_by_replay = None;
-        for (&segment, &due) in &self.dirty {
-            if !context.conditions.is_scarce && !self.awaited.contains(&segment) && !context.has_reached(due)
-            {
-                continue;
-            }
+        for &segment in &self.due {
             let Range { start, end } = context.limits.segment(segment);
             if pinned.iter().any(|range| range.start < end && start < range.end) {
                 context.wake_at(context.now.after(POLL_INTERVAL));
@@ -139,7 +157,7 @@ impl SweepLane {
             }
         }
         for segment in dead {
-            self.dirty.remove(&segment);
+            self.due.remove(&segment);
             evacuation.forget(segment);
             if self.awaited.remove(&segment) {
                 context.wake_at(context.now);
@@ -154,14 +172,15 @@ impl SweepLane {
             Ok(Some(swept)) => self.kept.extend(swept.kept_since.map(|position| (position, segment))),
             Ok(None) => {
                 self.not_before = now.after(POLL_INTERVAL);
-                self.dirty.insert(segment, now);
+                self.due.insert(segment);
                 self.awaited.extend(is_awaited.then_some(segment));
             }
             Err(failure) => {
                 self.has_failed |= is_awaited;
-                // A damaged index stays damaged.
-                if failure.damaged_at.is_none() {
-                    self.dirty.insert(segment, now.after(SWEEP_DELAY));
+                if failure.damaged_at.is_some() {
+                    self.damaged.insert(segment);
+                } else {
+                    self.delay(segment, now);
                 }
             }
         }

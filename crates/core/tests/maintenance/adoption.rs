@@ -2,7 +2,7 @@
 
 use crate::maintenance::host::{DISK, HOUR, Host, MIB, MINUTE, at};
 use ottla_core::maintenance::JobKind::{Flush, Merge, Reclaim};
-use ottla_core::maintenance::Storage;
+use ottla_core::maintenance::{ErasureGoal, Storage};
 use ottla_types::record::{AdoptedPlace, BatchesAdopted};
 
 const MEDIUM: u64 = 16_000;
@@ -106,4 +106,20 @@ fn unindexed_batches_become_parts_without_a_copy_unless_their_segment_is_mostly_
         assert_eq!(host.shard.partitions().unindexed().batches, 0);
         assert_eq!((host.partition(at(1, 0)).bytes(), host.written(Reclaim) > 0), (100 * 104_000, is_copied));
     }
+}
+
+#[test]
+fn no_erasure_pass_succeeds_while_a_damaged_index_hides_deleted_batches() {
+    let mut host = host(SMALL_DISK);
+    host.create(1, 2, &[]);
+    fill(&mut host, 100, 2, 100_000, 1000);
+    host.damaged_index = Some(1);
+    let mut erase_partition = |partition| {
+        host.purge(at(1, partition), 0);
+        host.pass(MINUTE);
+        host.planner.begin_erasure(host.now, ErasureGoal { tail_below: None, objects: Default::default() });
+        host.pass(MINUTE);
+        host.planner.take_erasure_outcome()
+    };
+    assert_eq!([0, 0, 1].map(&mut erase_partition), [Some(false), Some(false), Some(true)]);
 }

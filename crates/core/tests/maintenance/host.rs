@@ -7,7 +7,7 @@ use ottla_core::catalog::{CreateTopics, NewTopic};
 use ottla_core::config::Settings;
 use ottla_core::maintenance::{
     Action, Conditions, ErasureGoal, Job, JobCost, JobFailure, JobId, JobKind, Planner, ReplayBounds,
-    Storage, Tail,
+    Storage, Tail, Task,
 };
 use ottla_core::partitions::{InstallParts, Partition, PartitionCommand};
 use ottla_core::{Command, Effect, Effects, Input, RecordPosition, Shard, Ticket, TicketId};
@@ -47,6 +47,8 @@ pub(crate) struct Host {
     pub(crate) hanging: Vec<JobKind>,
     /// Jobs of these kinds fail.
     pub(crate) failing: Vec<JobKind>,
+    /// The sweeps of this segment fail.
+    pub(crate) damaged_index: Option<u64>,
     /// New batches go to data objects instead of the log, which is the default with a bucket.
     pub(crate) uses_objects: bool,
     pub(crate) produced_bytes: u64,
@@ -92,6 +94,7 @@ impl Host {
             jobs: BTreeMap::new(),
             hanging: Vec::new(),
             failing: Vec::new(),
+            damaged_index: None,
             uses_objects: storage.has_bucket,
             produced_bytes: 0,
             log_bytes: 0,
@@ -307,6 +310,10 @@ impl Host {
     fn finish(&mut self, job: Job) {
         let outcome = if self.failing.contains(&job.kind) {
             Err(JobFailure::default())
+        } else if let Task::Sweep(sweep) = &job.task
+            && self.damaged_index == Some(sweep.segment)
+        {
+            Err(JobFailure { damaged_at: Some(LogPosition(sweep.segment * self.storage.segment_bytes)) })
         } else {
             *self.read.entry(job.kind).or_default() += read_bytes(&job, self.storage);
             let mut output = self.store.execute(job.task);
