@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use ottla_disk_format::record::{self, KINDS, decode, encode};
 use ottla_disk_format::run::{BatchHead, DirectoryWriter, RunFooter, RunId, RunRow};
+use ottla_disk_format::segment_index::{Hole, HoleList, SegmentId};
 use ottla_disk_format::snapshot::{
     ChunkReader, ChunkStep, ChunkWriter, SNAPSHOT_FORMAT, SNAPSHOT_HEADER, SnapshotHeader,
 };
@@ -647,7 +648,30 @@ fn samples() -> Vec<(String, Vec<u8>)> {
     snapshot.extend(chunks.finish());
     samples.push(("snapshot-1".to_owned(), snapshot));
     samples.extend(run());
+    samples.extend(adopted_segment());
     samples
+}
+
+fn adopted_segment() -> [(String, Vec<u8>); 2] {
+    let id = SegmentId { log_id: 0x0123_4567_89ab_cdef, segment: 5 };
+    let start = LogPosition(0x2800_1100);
+    let entry = |offset, place| StoredBatch {
+        base_offset: Offset(offset),
+        last_offset: Offset(offset),
+        max_timestamp: Millis(1_700_000_000_000),
+        appended: Millis(1_700_000_000_001),
+        place,
+    };
+    let part = vec![
+        entry(7, BatchPlace::Log { position: start, size: 0x4000 }),
+        entry(8, BatchPlace::Marker(marker())),
+    ];
+    let dead = 0x2800_6000..0x2800_6100;
+    let hole = Hole { start: dead.start, end: dead.end, released: Some(LogPosition(0x3000_0000)) };
+    [
+        ("segment-index".to_owned(), id.encode_index(&[(start, part)].into(), &[dead])),
+        ("segment-holes".to_owned(), id.encode_holes(&HoleList { is_punched: true, holes: vec![hole] })),
+    ]
 }
 
 /// A batch with the fields that runs read.

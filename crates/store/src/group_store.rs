@@ -133,6 +133,12 @@ pub(crate) trait GroupStore: Send + Sync {
     /// if a non-blocking read would have to wait.
     fn read(&self, position: u64, buf: &mut [u8], mode: ReadMode) -> io::Result<()>;
 
+    /// Notes that a reader wants bytes that are no longer among the recent groups. Returns whether they were written
+    /// through the page cache a short while ago.
+    fn note_read(&self, _position: u64) -> bool {
+        false
+    }
+
     /// Hints that a durable range within one segment is about to be read through the page cache.
     fn will_need(&self, _range: Range<u64>) {}
 

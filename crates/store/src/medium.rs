@@ -79,6 +79,10 @@ pub trait MediumFile: Send + Sync {
     }
     /// Writes all of `buf` at `offset`; the file grows as needed.
     fn write_at(&self, buf: &[u8], offset: u64) -> io::Result<()>;
+    /// Like [`MediumFile::write_at`], but leaves a copy in the page cache.
+    fn write_cached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+        self.write_at(buf, offset)
+    }
     /// Makes everything written durable.
     fn sync(&self) -> io::Result<()>;
     /// Bytes in the file.

@@ -232,18 +232,24 @@ impl LogReader {
         spans.filter_map(|(span, range)| (span == Span::Scattered).then_some(range))
     }
 
-    /// How many of the leading batches can be read in one round of I/O, which covers one log range and as many data
+    /// How many of the leading batches can be read in one round of I/O, which covers as many log ranges and data
     /// objects as can be read in parallel. The first batch always counts.
     pub fn first_round(&self, batches: &[&StoredBatch]) -> usize {
         let max_objects = self.core.slot_store().map_or(1, |store| store.epoch.client.parallelism.max(1));
+        let max_spans = if self.objects.is_none() { HINTED_SPANS } else { 1 };
         let mut span: Option<Range<u64>> = None;
+        let mut spans = 0;
         let mut objects = 0;
         let mut last_object = None;
         let mut fits = |place: BatchPlace| match place {
             BatchPlace::Log { position, size } => {
                 let range = position.0..position.0 + u64::from(size);
-                let Some(span) = &mut span else { return span.replace(range).is_none() };
-                extend(span, range, |position| self.core.store.segment_of(position))
+                let segment_of = |position| self.core.store.segment_of(position);
+                if !span.as_mut().is_some_and(|span| extend(span, range.clone(), segment_of)) {
+                    span = Some(range);
+                    spans += 1;
+                }
+                spans <= max_spans
             }
             BatchPlace::Object { address, .. } => {
                 objects += usize::from(last_object.replace(address.object()) != Some(address.object()));
@@ -308,6 +314,7 @@ impl LogReader {
             && range.end <= self.core.durable()
             && self.recent(position, len).is_none()
             && ahead.access_counts.count(LOG_KEY, &range) == 0
+            && !self.core.store.note_read(range.start)
         {
             let blocks = range.start / BLOCK * BLOCK..align_up(range.end);
             let target = ReadTarget::Log(Arc::clone(&self.core.store));
@@ -324,7 +331,7 @@ impl LogReader {
     fn read_stored(&self, position: u64, len: usize, mode: ReadMode, span: Span) -> io::Result<Bytes> {
         let store = &self.core.store;
         let ahead = &self.core.read_ahead;
-        if (len as u64) < ahead.large || span == Span::Scattered {
+        if store.note_read(position) || (len as u64) < ahead.large || span == Span::Scattered {
             return self.read_store(position, len, mode);
         }
         let range = position..position + len as u64;

@@ -18,6 +18,7 @@
 //! accepted, and not by the writer. On a disk with plenty of space, the first segment is allocated in doubling steps,
 //! so that a small log takes little space.
 
+mod caching;
 mod demand;
 mod remnants;
 mod reserve;
@@ -37,6 +38,7 @@ use crate::options::{Durability, Options};
 use crate::space_reserve::Reserves;
 use crate::stalls::StallTimer;
 use crate::stats::LogStats;
+use caching::WriteCaching;
 use demand::{CHUNK_BYTES, Demand};
 use ottla_disk_format::{GROUP_CAP, Geometry, align_up};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
@@ -63,6 +65,7 @@ pub(crate) struct SegmentStore {
     remnants: Mutex<Remnants>,
     reserves: Reserves,
     demand: Mutex<Demand>,
+    caching: Mutex<WriteCaching>,
 }
 
 /// How far the log was written.
@@ -96,6 +99,7 @@ impl SegmentStore {
             reserver: Mutex::new(Reserver::new(options.zero_fill)),
             remnants: Mutex::default(),
             demand: Mutex::default(),
+            caching: Mutex::default(),
         }
     }
 
@@ -131,7 +135,10 @@ impl SegmentStore {
         let file = self.files.segment(number).map_err(failure("opening"))?;
         let offset = self.geometry().offset_of(group.position);
         let timer = StallTimer::start("disk: write of the log");
-        file.write_at(group.buffer.as_ref(), offset).map_err(failure("writing"))?;
+        let is_cached = self.caching.lock().covers(group.position);
+        let bytes = group.buffer.as_ref();
+        let written = if is_cached { file.write_cached(bytes, offset) } else { file.write_at(bytes, offset) };
+        written.map_err(failure("writing"))?;
         drop(timer);
         if self.syncs_each_group() {
             let _timer = StallTimer::start("disk: sync of the log");
@@ -264,6 +271,11 @@ impl GroupStore for SegmentStore {
         self.read_segment(number, buf, offset, mode).map_err(|error| {
             io::Error::new(error.kind(), format!("{} at offset {offset}: {error}", segment_name(number)))
         })
+    }
+
+    fn note_read(&self, position: u64) -> bool {
+        let written = self.extent().written;
+        self.caching.lock().note_read(position, written)
     }
 
     fn will_need(&self, range: Range<u64>) {

@@ -5,7 +5,7 @@ mod fault_points;
 
 pub use fault_points::NameEvent;
 
-use crate::medium::{Medium, MediumFile, not_found};
+use crate::medium::{FreeingPermit, Medium, MediumFile, not_found};
 use fault_points::FaultPoint;
 use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::SplitMix64;
@@ -50,9 +50,11 @@ struct MediumState {
     chance: SplitMix64,
     steps: u64,
     read_bytes: u64,
+    cached_writes: u64,
     faults: BTreeMap<u64, Fault>,
     fault_points: Vec<FaultPoint>,
     capacity: u64,
+    is_being_backed_up: bool,
     names: BTreeMap<String, usize>,
     /// States of the names since they were last synced, oldest first; the first is the synced one.
     history: Vec<BTreeMap<String, usize>>,
@@ -78,9 +80,11 @@ impl FaultMedium {
             chance: SplitMix64::new(seed),
             steps: 0,
             read_bytes: 0,
+            cached_writes: 0,
             faults: BTreeMap::new(),
             fault_points: Vec::new(),
             capacity: u64::MAX,
+            is_being_backed_up: false,
             names: BTreeMap::new(),
             history: vec![BTreeMap::new()],
             files: Vec::new(),
@@ -102,6 +106,11 @@ impl FaultMedium {
         self.state().read_bytes
     }
 
+    /// The number of writes that have asked for the page cache.
+    pub fn cached_writes(&self) -> u64 {
+        self.state().cached_writes
+    }
+
     /// Makes call number `step` fail (counted from 1, over the life of the medium).
     pub fn fail_at(&self, step: u64, fault: Fault) {
         self.state().faults.insert(step, fault);
@@ -110,6 +119,11 @@ impl FaultMedium {
     /// Sets how many bytes fit.
     pub fn set_capacity(&self, bytes: u64) {
         self.state().capacity = bytes;
+    }
+
+    /// Stands in for the lock that a backup holds on a disk.
+    pub fn set_being_backed_up(&self, is_being_backed_up: bool) {
+        self.state().is_being_backed_up = is_being_backed_up;
     }
 
     /// Leaves space for `bytes` more.
@@ -168,9 +182,11 @@ impl FaultMedium {
             chance: SplitMix64::new(seed),
             steps: 0,
             read_bytes: 0,
+            cached_writes: 0,
             faults: BTreeMap::new(),
             fault_points: Vec::new(),
             capacity: state.capacity,
+            is_being_backed_up: false,
             names: state.names.clone(),
             history: state.history.clone(),
             files: files.collect(),
@@ -324,6 +340,10 @@ impl MediumState {
 }
 
 impl Medium for FaultMedium {
+    fn permit_freeing(&self) -> Option<FreeingPermit> {
+        (!self.state().is_being_backed_up).then(|| Box::new(()) as FreeingPermit)
+    }
+
     fn list(&self) -> io::Result<Vec<String>> {
         Ok(self.step()?.names.keys().cloned().collect())
     }
@@ -411,6 +431,11 @@ impl MediumFile for FaultFile {
         state.make_space(self.id, offset + buf.len() as u64)?;
         state.files[self.id].write(buf, offset as usize);
         Ok(())
+    }
+
+    fn write_cached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+        self.medium.state().cached_writes += 1;
+        self.write_at(buf, offset)
     }
 
     fn sync(&self) -> io::Result<()> {

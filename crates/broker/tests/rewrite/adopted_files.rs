@@ -76,6 +76,30 @@ fn holes_are_no_damage_and_survive_a_backup_and_a_salvage() {
 }
 
 #[test]
+fn a_sweep_waits_for_a_backup_that_needs_its_batches() {
+    let mut world = filled();
+    let expected = world.batches(at(2));
+    let source: Arc<dyn Medium> = Arc::new(world.medium.clone());
+    let backup = FaultMedium::new(2);
+    let mut doomed = Some(2);
+    world.medium.set_being_backed_up(true);
+    let mut delete_meanwhile = |_| {
+        if let Some(topic) =
+            doomed.take_if(|_| backup.files().iter().any(|(name, _)| name.starts_with("segment-")))
+        {
+            world.delete(topic);
+            world.run(60);
+        }
+    };
+    back_up(&source, &backup, &mut delete_meanwhile).unwrap();
+    assert_eq!((doomed, world.files("holes-")), (None, vec![]));
+    assert_eq!(start_on(backup).batches(at(2)), expected);
+    world.medium.set_being_backed_up(false);
+    world.run(60);
+    assert_eq!(world.files("holes-000000000003").len(), 1);
+}
+
+#[test]
 fn a_damaged_batch_is_reported_and_is_all_that_a_salvage_loses() {
     for world in [filled(), with_holes()] {
         let mut expected = world.batches(at(1));

@@ -384,6 +384,10 @@ impl MediumFile for DiskFile {
         Ok(())
     }
 
+    fn write_cached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
+        self.plain.write_all_at(buf, offset)
+    }
+
     fn sync(&self) -> io::Result<()> {
         self.plain.sync_data()
     }

@@ -7,6 +7,7 @@ mod common;
 mod crash;
 mod damage;
 mod faults;
+mod lagging_readers;
 mod log;
 mod odd_stores;
 mod run_faults;

@@ -43,7 +43,7 @@ impl Target {
         }
     }
 
-    /// The bytes in flight while the rate is measured. On a disk, more would give batches that are adopted.
+    /// The bytes in flight while the rate is measured. A cluster needs more to cover the latency of its store.
     pub(super) fn window_bytes(self) -> u64 {
         if self == Target::Cluster { 48 << 20 } else { 16 << 20 }
     }
