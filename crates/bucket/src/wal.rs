@@ -7,7 +7,6 @@
 //! ```
 //! docs/internals/wal.md explains why a database can stand in for a bucket.
 
-mod connection_string;
 #[cfg(any(test, feature = "postgres", feature = "test-doubles"))]
 mod database;
 #[cfg(any(test, feature = "postgres", feature = "test-doubles"))]

@@ -2,6 +2,7 @@
 
 use crate::bucket::{Creation, Object, ObjectRead};
 use bytes::Bytes;
+use ottla_postgres::Commit;
 use std::io;
 
 /// One server from its start to its stop.
@@ -15,24 +16,6 @@ pub(super) enum Barrier {
     Without,
     /// The read also writes. A standby that has this write has all that the read has seen.
     With,
-}
-
-/// The result of a transaction that the primary has committed.
-#[derive(Debug)]
-pub(super) struct Commit<T> {
-    pub(super) value: T,
-    /// A server whose wait for the standbys is cancelled reports success with a warning.
-    pub(super) warning: Option<String>,
-}
-
-impl<T> Commit<T> {
-    /// The value, if the commit survives a failover. Otherwise its outcome is unknown (C-40).
-    pub(super) fn replicated(self) -> io::Result<T> {
-        match self.warning {
-            Some(warning) => Err(io::Error::other(format!("a commit may not be replicated: {warning}"))),
-            None => Ok(self.value),
-        }
-    }
 }
 
 /// The rows of one namespace. A call has no effect on another server than the one that it names, and fails there.

@@ -1,10 +1,11 @@
 //! Gives a database the guarantees of a bucket: what a request has shown is durable (C-40), and a new primary is used
 //! only if it has all that this process has seen (C-41).
 
-use super::database::{Barrier, Commit, Database, ServerId};
+use super::database::{Barrier, Database, ServerId};
 use crate::bucket::{Bucket, Creation, Object, ObjectRead, Page, Properties, Undeleted, Upload};
 use crate::lost_writes::LostWrites;
 use bytes::Bytes;
+use ottla_postgres::Commit;
 use ottla_sync::Mutex;
 use std::collections::BTreeMap;
 use std::io;

@@ -1,11 +1,12 @@
 //! A primary with a synchronous standby in memory, for tests and simulation. Its faults follow from a seed: waits for
 //! the standby are cancelled, the standby is promoted, and the former primary continues to answer.
 
-use super::database::{Barrier, Commit, Database, ServerId};
+use super::database::{Barrier, Database, ServerId};
 use super::database_bucket::DatabaseBucket;
 use crate::bucket::{Bucket, Creation, Object, ObjectRead};
 use crate::memory::MemoryBucket;
 use bytes::Bytes;
+use ottla_postgres::Commit;
 use ottla_sync::Mutex;
 use std::collections::BTreeMap;
 use std::io;

@@ -1,25 +1,17 @@
 //! A WAL in PostgreSQL. Every request is one transaction that relies on no state of its session, so that it also works
 //! through a pooler.
 
-mod address;
-mod connection;
-mod error;
-mod parameters;
-mod password;
 mod pool;
 mod primary;
 mod rows;
-mod server;
 mod sql;
 mod status;
-mod tls;
-mod transport;
 
 use super::WalStore;
 use super::database::Database;
 use super::database_bucket::DatabaseBucket;
 use crate::bucket::Bucket;
-use address::Address;
+use ottla_postgres::Address;
 use pool::{Lane, Pool};
 use rows::Rows;
 use sql::Namespace;

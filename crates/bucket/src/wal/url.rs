@@ -1,6 +1,6 @@
 //! The kinds of WAL, by their URLs.
 
-use super::connection_string::{self, HAS_PASSWORD, is_keyword, url_body};
+use ottla_postgres::connection_string::{self, HAS_PASSWORD, is_keyword, url_body};
 
 /// What the URL of a WAL names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

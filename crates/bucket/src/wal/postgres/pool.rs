@@ -1,8 +1,7 @@
 //! The connections of a process to the primary. If the server refuses a new one, requests share the open ones.
 
-use super::address::Address;
-use super::connection::Connection;
 use super::status::Status;
+use ottla_postgres::{Address, Connection};
 use ottla_sync::{Condvar, Mutex};
 use std::io;
 use std::time::{Duration, Instant};

@@ -1,11 +1,9 @@
 //! Finds the primary among the servers of the URL, and refuses one that can lose a commit (C-42).
 
-use super::connection::Connection;
-use super::error::{explain, invalid};
 use super::pool::{Lane, Pool};
-use super::server::Server;
 use super::sql::Namespace;
 use super::status::{Status, ask};
+use ottla_postgres::{Connection, Server, explain, invalid};
 use std::cmp::Reverse;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, mpsc};

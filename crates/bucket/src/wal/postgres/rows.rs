@@ -1,13 +1,12 @@
 //! Sends each request of a namespace to the tables that have its keys.
 
-use super::connection::Parameter;
-use super::error::explain;
 use super::pool::{Lane, Pool};
 use super::primary;
 use super::sql::{HIGHEST_DELETED, Namespace, main_table, span_of};
 use crate::bucket::{Creation, Object, ObjectRead};
-use crate::wal::database::{Barrier, Commit, Database, ServerId};
+use crate::wal::database::{Barrier, Database, ServerId};
 use bytes::Bytes;
+use ottla_postgres::{Commit, Parameter, explain};
 use ottla_sync::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,9 +1,8 @@
 //! Asks one server whether it is a primary, and how safe its commits are.
 
-use super::connection::Connection;
-use super::error::{explain, invalid};
 use super::sql::{self, Namespace};
 use crate::wal::database::ServerId;
+use ottla_postgres::{Connection, explain, invalid};
 use std::io;
 
 /// What a primary says about itself.

@@ -1,11 +1,11 @@
 //! The password: from `PGPASSWORD`, or from a password file of libpq.
 
-use super::error::invalid;
-use super::parameters::{Settings, read_text};
+use crate::error::invalid;
+use crate::parameters::{Settings, read_text};
 use std::io;
 use std::path::PathBuf;
 
-pub(super) enum Password {
+pub(crate) enum Password {
     Given(String),
     /// It is read for each new connection, so the password can change while the node runs.
     File(PathBuf),
@@ -13,7 +13,7 @@ pub(super) enum Password {
 }
 
 impl Password {
-    pub(super) fn choose(settings: &Settings) -> Password {
+    pub(crate) fn choose(settings: &Settings) -> Password {
         let in_home = || Some(settings.home.as_ref()?.join(".pgpass")).filter(|path| path.is_file());
         let file = settings.get("passfile").map(PathBuf::from).or_else(in_home).map(Password::File);
         let given = settings.get("password").map(|password| Password::Given(password.to_owned()));
@@ -21,7 +21,7 @@ impl Password {
     }
 
     /// `login` has the host, the port, the database and the user.
-    pub(super) fn find(&self, login: [&str; 4]) -> io::Result<Option<String>> {
+    pub(crate) fn find(&self, login: [&str; 4]) -> io::Result<Option<String>> {
         match self {
             Password::Given(password) => Ok(Some(password.clone())),
             Password::File(path) => match read_text(path) {

@@ -3,18 +3,20 @@
 use std::net::IpAddr;
 use tokio_postgres::Config;
 
-pub(super) struct Server {
+/// It is displayed as `HOST:PORT`.
+#[derive(Debug)]
+pub struct Server {
     /// The name that its certificate must have, or the folder of a Unix socket.
-    pub(super) host: String,
+    pub(crate) host: String,
     /// `hostaddr`, which spares the lookup of the name.
-    pub(super) ip: Option<IpAddr>,
-    pub(super) port: u16,
+    pub(crate) ip: Option<IpAddr>,
+    pub(crate) port: u16,
     /// It has no password.
-    pub(super) config: Config,
+    pub(crate) config: Config,
 }
 
 impl Server {
-    pub(super) fn is_unix_socket(&self) -> bool {
+    pub(crate) fn is_unix_socket(&self) -> bool {
         self.ip.is_none() && self.host.starts_with('/')
     }
 }

@@ -1,11 +1,11 @@
 //! One connection. The thread that sends a request also reads its response, so no other thread has to wake up.
 
-use super::address::Address;
-use super::error::explain;
-use super::server::Server;
-use super::tls::{Stream, Tls};
-use super::transport::{Activity, Peer, Transport};
-use crate::wal::database::Commit;
+use crate::address::Address;
+use crate::commit::Commit;
+use crate::error::explain;
+use crate::server::Server;
+use crate::tls::{Stream, Tls};
+use crate::transport::{Activity, Peer, Transport};
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
 use std::pin::pin;
@@ -23,13 +23,21 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 const SLOWEST_BYTES_PER_SECOND: f64 = 1e6;
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(super) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
+/// The value of a placeholder, and its type in SQL.
+pub type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
-pub(super) struct Connection {
+/// All methods block, and fail if the server stalls.
+pub struct Connection {
     client: Client,
     socket: tokio_postgres::Connection<Transport, Stream>,
     watchdog: Watchdog,
     executor: Executor,
+}
+
+impl std::fmt::Debug for Connection {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Connection").field("host", &self.watchdog.host).finish_non_exhaustive()
+    }
 }
 
 /// What is needed to notice a stalled request, and to cancel it.
@@ -41,7 +49,8 @@ struct Watchdog {
 }
 
 impl Connection {
-    pub(super) fn open(address: &Address, server: &Server) -> io::Result<Connection> {
+    /// Logs in to one of the servers of the address.
+    pub fn open(address: &Address, server: &Server) -> io::Result<Connection> {
         let mut config = server.config.clone();
         let database = config.get_dbname().unwrap_or_default();
         let login = [&server.host, &server.port.to_string(), database, config.get_user().unwrap_or_default()];
@@ -70,16 +79,12 @@ impl Connection {
     }
 
     /// Runs one statement. None if a table or function does not exist.
-    pub(super) fn query(
-        &mut self,
-        sql: &str,
-        parameters: &[Parameter<'_>],
-    ) -> io::Result<Option<Commit<Vec<Row>>>> {
+    pub fn query(&mut self, sql: &str, parameters: &[Parameter<'_>]) -> io::Result<Option<Commit<Vec<Row>>>> {
         self.write(sql, parameters, 0)
     }
 
     /// As [`Connection::query`], for a statement that stores this many bytes.
-    pub(super) fn write(
+    pub fn write(
         &mut self,
         sql: &str,
         parameters: &[Parameter<'_>],
@@ -105,7 +110,7 @@ impl Connection {
     }
 
     /// Runs statements without parameters. After an error, the connection may be inside a transaction.
-    pub(super) fn script(&mut self, sql: &str) -> io::Result<Commit<()>> {
+    pub fn script(&mut self, sql: &str) -> io::Result<Commit<()>> {
         let exchange = exchange(&mut self.socket, self.client.batch_execute(sql));
         self.executor.run(self.watchdog.watch(exchange, &self.client, 0))
     }

@@ -6,7 +6,7 @@ use tokio_postgres::Error;
 use tokio_postgres::error::SqlState;
 
 /// An error that only a change of the configuration mends.
-pub(super) fn invalid(why: impl ToString) -> io::Error {
+pub fn invalid(why: impl ToString) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, why.to_string())
 }
 
@@ -16,7 +16,7 @@ fn with_causes(error: &Error) -> String {
 }
 
 /// The kind tells an error of the configuration from one that may pass.
-pub(super) fn explain(error: Error) -> io::Error {
+pub fn explain(error: Error) -> io::Error {
     const PASSWORD: &str =
         "; the password comes from PGPASSWORD, or from a HOST:PORT:DATABASE:USER:PASSWORD line in PGPASSFILE";
     let text =

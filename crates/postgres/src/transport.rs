@@ -1,7 +1,7 @@
 //! The socket of a connection. It notes when bytes have last moved, so that a slow transfer differs from a stalled one.
 
-use super::parameters::Settings;
-use super::server::Server;
+use crate::parameters::Settings;
+use crate::server::Server;
 use ottla_sync::Mutex;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
@@ -19,22 +19,22 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// The options of a TCP socket.
 #[derive(Clone, Copy)]
-pub(super) struct SocketOptions {
-    pub(super) keepalive: Option<Keepalive>,
+pub(crate) struct SocketOptions {
+    pub(crate) keepalive: Option<Keepalive>,
     #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux has the option"))]
     user_timeout: Option<Duration>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Keepalive {
-    pub(super) idle: Duration,
+pub(crate) struct Keepalive {
+    pub(crate) idle: Duration,
     interval: Duration,
     count: u32,
 }
 
 impl SocketOptions {
     /// The system's default is to probe after two hours. NAT gateways forget a connection after a few minutes.
-    pub(super) fn new(settings: &Settings) -> io::Result<SocketOptions> {
+    pub(crate) fn new(settings: &Settings) -> io::Result<SocketOptions> {
         let count = settings.number("keepalives_count")?.or(settings.number("keepalives_retries")?);
         let keepalive = Keepalive {
             idle: settings.duration("keepalives_idle", SECOND)?.unwrap_or(30 * SECOND),
@@ -61,25 +61,25 @@ impl SocketOptions {
 
 /// The other end of a connection. A cancellation must reach the same one, whatever the name resolves to by then.
 #[derive(Clone)]
-pub(super) enum Peer {
+pub(crate) enum Peer {
     Tcp(SocketAddr),
     Unix(PathBuf),
 }
 
 /// When bytes have last moved on a socket.
 #[derive(Clone)]
-pub(super) struct Activity(Arc<Mutex<Instant>>);
+pub(crate) struct Activity(Arc<Mutex<Instant>>);
 
 impl Activity {
     fn new() -> Activity {
         Activity(Arc::new(Mutex::new(Instant::now())))
     }
 
-    pub(super) fn last(&self) -> Instant {
+    pub(crate) fn last(&self) -> Instant {
         *self.0.lock()
     }
 
-    pub(super) fn note(&self) {
+    pub(crate) fn note(&self) {
         *self.0.lock() = Instant::now();
     }
 }
@@ -88,15 +88,15 @@ trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
-pub(super) struct Transport {
+pub(crate) struct Transport {
     socket: Box<dyn Socket>,
-    pub(super) activity: Activity,
+    pub(crate) activity: Activity,
     /// A shutdown sends nothing, and waits until the other end closes the connection.
-    pub(super) awaits_close: bool,
+    pub(crate) awaits_close: bool,
 }
 
 impl Transport {
-    pub(super) async fn connect(server: &Server, options: SocketOptions) -> io::Result<(Transport, Peer)> {
+    pub(crate) async fn connect(server: &Server, options: SocketOptions) -> io::Result<(Transport, Peer)> {
         let (socket, peer): (Box<dyn Socket>, Peer) = if server.is_unix_socket() {
             let path = Path::new(&server.host).join(format!(".s.PGSQL.{}", server.port));
             (Box::new(UnixStream::connect(&path).await?), Peer::Unix(path))
@@ -113,7 +113,7 @@ impl Transport {
     }
 
     /// A connection for a CancelRequest. PgBouncer 1.18 crashes if the client closes it first.
-    pub(super) async fn for_cancellation(peer: &Peer) -> io::Result<Transport> {
+    pub(crate) async fn for_cancellation(peer: &Peer) -> io::Result<Transport> {
         let socket: Box<dyn Socket> = match peer {
             Peer::Tcp(address) => Box::new(TcpStream::connect(address).await?),
             Peer::Unix(path) => Box::new(UnixStream::connect(path).await?),

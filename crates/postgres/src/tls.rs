@@ -1,8 +1,8 @@
 //! TLS to the server, by libpq's `sslmode`.
 
-use super::error::invalid;
-use super::parameters::Settings;
-use super::transport::Transport;
+use crate::error::invalid;
+use crate::parameters::Settings;
+use crate::transport::Transport;
 use futures_util::future::BoxFuture;
 use ottla_tls::{Identity, Passwords, ServerVerifier, Store, Trust};
 use rustls::ClientConfig;
@@ -28,13 +28,13 @@ const ADVICE: [(&str, &str); 4] = [
 ];
 
 #[derive(Clone)]
-pub(super) struct Tls {
-    pub(super) mode: SslMode,
+pub(crate) struct Tls {
+    pub(crate) mode: SslMode,
     connector: TlsConnector,
 }
 
 impl Tls {
-    pub(super) fn new(settings: &Settings) -> io::Result<Tls> {
+    pub(crate) fn new(settings: &Settings) -> io::Result<Tls> {
         let (mode, verifier) = verification(settings)?;
         if let Some(list) =
             default_file(settings, "root.crl").filter(|_| !matches!(verifier, ServerVerifier::Unverified))
@@ -65,7 +65,7 @@ impl Tls {
         Ok(Tls { mode, connector: Arc::new(config).into() })
     }
 
-    pub(super) fn handshake(&self, host: &str) -> Handshake {
+    pub(crate) fn handshake(&self, host: &str) -> Handshake {
         Handshake { connector: self.connector.clone(), host: host.to_owned() }
     }
 }
@@ -129,7 +129,7 @@ fn explain(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), text)
 }
 
-pub(super) struct Handshake {
+pub(crate) struct Handshake {
     connector: TlsConnector,
     host: String,
 }
@@ -148,7 +148,7 @@ impl TlsConnect<Transport> for Handshake {
     }
 }
 
-pub(super) struct Stream(tokio_rustls::client::TlsStream<Transport>);
+pub(crate) struct Stream(tokio_rustls::client::TlsStream<Transport>);
 
 impl TlsStream for Stream {
     fn channel_binding(&self) -> ChannelBinding {

@@ -1,12 +1,12 @@
 //! The servers that a connection string names, and how to log in to them.
 
-use super::error::invalid;
-use super::parameters::{Settings, Variables};
-use super::password::Password;
-use super::server::Server;
-use super::tls::Tls;
-use super::transport::SocketOptions;
-use crate::wal::connection_string::url_body;
+use crate::connection_string::url_body;
+use crate::error::invalid;
+use crate::parameters::{Settings, Variables};
+use crate::password::Password;
+use crate::server::Server;
+use crate::tls::Tls;
+use crate::transport::SocketOptions;
 use std::io;
 use std::time::Duration;
 use tokio_postgres::Config;
@@ -16,18 +16,20 @@ const DEFAULT_PORT: u16 = 5432;
 const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The servers of a database, and how to log in.
-pub(super) struct Address {
+pub struct Address {
     /// For messages: without parameters.
-    pub(super) url: String,
-    pub(super) servers: Vec<Server>,
-    pub(super) password: Password,
-    pub(super) tls: Tls,
-    pub(super) socket: SocketOptions,
-    pub(super) connect_timeout: Duration,
+    pub url: String,
+    /// In the order of the string.
+    pub servers: Vec<Server>,
+    pub(crate) password: Password,
+    pub(crate) tls: Tls,
+    pub(crate) socket: SocketOptions,
+    pub(crate) connect_timeout: Duration,
 }
 
 impl Address {
-    pub(super) fn parse(text: &str, variable: Variables<'_>) -> io::Result<Address> {
+    /// Reads the files that the string and the variables name, but opens no connection.
+    pub fn parse(text: &str, variable: Variables<'_>) -> io::Result<Address> {
         let settings = Settings::resolve(text, variable)?;
         let tls = Tls::new(&settings)?;
         let config = login(&settings, tls.mode)?;
@@ -45,6 +47,12 @@ impl Address {
             socket: SocketOptions::new(&settings)?,
             connect_timeout: connect_timeout.unwrap_or(DEFAULT_CONNECT_TIMEOUT),
         })
+    }
+}
+
+impl std::fmt::Debug for Address {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.url)
     }
 }
 

@@ -2,8 +2,8 @@
 //! honoured or refused by name, so that no setting that protects a connection is ignored.
 
 use self::Values::{Any, Only, Unsupported};
-use super::error::invalid;
-use crate::wal::connection_string::{self, Parameters};
+use crate::connection_string::{self, Parameters};
+use crate::error::invalid;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use std::time::Duration;
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Gives the value of an environment variable.
-pub(super) type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Which values of a parameter can be honoured.
 #[derive(Clone, Copy)]
@@ -77,13 +77,13 @@ const KEYWORDS: [(&str, &str, Values); 43] = [
 ];
 
 /// The parameters in force. An empty value means the default, as in libpq.
-pub(super) struct Settings {
+pub(crate) struct Settings {
     values: Parameters,
-    pub(super) home: Option<PathBuf>,
+    pub(crate) home: Option<PathBuf>,
 }
 
 impl Settings {
-    pub(super) fn resolve(text: &str, variable: Variables<'_>) -> io::Result<Settings> {
+    pub(crate) fn resolve(text: &str, variable: Variables<'_>) -> io::Result<Settings> {
         let mut values = connection_string::parse(text).map_err(invalid)?;
         let home = variable("HOME").map(PathBuf::from);
         if let Some(service) = values.get("service").cloned().or_else(|| variable("PGSERVICE")) {
@@ -101,24 +101,24 @@ impl Settings {
         Ok(Settings { values, home })
     }
 
-    pub(super) fn get(&self, keyword: &str) -> Option<&str> {
+    pub(crate) fn get(&self, keyword: &str) -> Option<&str> {
         assert!(KEYWORDS.iter().any(|(known, ..)| *known == keyword), "{keyword}");
         self.values.get(keyword).map(String::as_str).filter(|value| !value.is_empty())
     }
 
     /// The items of a value with commas.
-    pub(super) fn list(&self, keyword: &str) -> Vec<&str> {
+    pub(crate) fn list(&self, keyword: &str) -> Vec<&str> {
         self.get(keyword).map(|value| value.split(',').map(str::trim).collect()).unwrap_or_default()
     }
 
-    pub(super) fn number(&self, keyword: &str) -> io::Result<Option<i32>> {
+    pub(crate) fn number(&self, keyword: &str) -> io::Result<Option<i32>> {
         let number =
             |value: &str| value.trim().parse().map_err(|_| invalid(format!("{keyword} must be a number")));
         self.get(keyword).map(number).transpose()
     }
 
     /// None also for a number that is not positive.
-    pub(super) fn duration(&self, keyword: &str, unit: Duration) -> io::Result<Option<Duration>> {
+    pub(crate) fn duration(&self, keyword: &str, unit: Duration) -> io::Result<Option<Duration>> {
         Ok(self.number(keyword)?.filter(|count| *count > 0).map(|count| unit * count.unsigned_abs()))
     }
 }
@@ -163,7 +163,7 @@ fn read_service(service: &str, home: Option<&Path>, variable: Variables<'_>) -> 
 }
 
 /// Reads a service file or a password file.
-pub(super) fn read_text(path: &Path) -> io::Result<String> {
+pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     std::fs::File::open(path)?.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
     ottla_text::decode("its content", &bytes).map_err(io::Error::other)

@@ -5,15 +5,16 @@
 use std::collections::BTreeMap;
 
 /// The values by libpq's keywords. Several hosts or ports are one value with commas.
-pub(super) type Parameters = BTreeMap<String, String>;
+pub type Parameters = BTreeMap<String, String>;
 
-pub(super) const HAS_PASSWORD: &str = "the connection string contains a password, which would be visible in \
+/// The error for a string with a password.
+pub const HAS_PASSWORD: &str = "the connection string contains a password, which would be visible in \
     process lists and settings: put it in PGPASSWORD, or in the file named by PGPASSFILE";
 const SECRETS: [&str; 5] =
     ["password", "sslpassword", "oauth_client_secret", "scram_client_key", "scram_server_key"];
 
 /// Fails if the string has a password.
-pub(super) fn parse(text: &str) -> Result<Parameters, &'static str> {
+pub fn parse(text: &str) -> Result<Parameters, &'static str> {
     let parameters = match url_body(text) {
         Some(body) => parse_url(body)?,
         None => parse_keywords(text)?,
@@ -25,7 +26,7 @@ pub(super) fn parse(text: &str) -> Result<Parameters, &'static str> {
 }
 
 /// What follows the scheme, if the string is a URL of PostgreSQL.
-pub(super) fn url_body(text: &str) -> Option<&str> {
+pub fn url_body(text: &str) -> Option<&str> {
     text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"))
 }
 
@@ -100,7 +101,8 @@ fn parse_keywords(text: &str) -> Result<Parameters, &'static str> {
     Ok(parameters)
 }
 
-pub(super) fn is_keyword(text: &str) -> bool {
+/// Whether the text has the form of a keyword.
+pub fn is_keyword(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
