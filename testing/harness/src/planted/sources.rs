@@ -11,8 +11,9 @@ use std::process::Command;
 pub(super) const BUG_SWITCH: &str = "OTTLA_PLANTED";
 /// The environment variable that turns on `debug_check!`.
 pub(super) const ASSERTIONS_SWITCH: &str = "OTTLA_PLANTED_ASSERTIONS";
-/// The crate that others can ask, one that does not depend on it, and what both are given.
-const ASKED: [&str; 2] = ["crates/types/src/lib.rs", "crates/bucket/src/lib.rs"];
+/// The crate that others can ask, those that do not depend on it, and what all of them are given.
+const ASKED: [&str; 3] =
+    ["crates/types/src/lib.rs", "crates/bucket/src/lib.rs", "crates/postgres/src/lib.rs"];
 const ASK: &str = r#"
 extern crate self as ottla_types;
 /// Whether the planted bug of this name is awake.
