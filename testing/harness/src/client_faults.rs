@@ -23,11 +23,11 @@ struct Provocation {
     control: &'static str,
 }
 
-fn prepare() -> Result<[Provocation; 4], String> {
+fn prepare() -> Result<[Provocation; 5], String> {
     clients::prepare("confluent-kafka")?;
     streams::program::prepare()?;
     let python = "target/e2e/confluent-kafka/venv/bin/python -B e2e/client-faults";
-    let java = "java -XX:TieredStopAtLevel=1 -Xmx256m -cp target/e2e/streams/jars/* e2e/client-faults/StreamsCorruption.java";
+    let java = "java -XX:TieredStopAtLevel=1 -Xmx256m -cp target/e2e/streams/jars/* e2e/client-faults";
     let words = |line: &str| line.split(' ').map(str::to_owned).collect();
     Ok([
         Provocation {
@@ -50,9 +50,15 @@ fn prepare() -> Result<[Provocation; 4], String> {
         },
         Provocation {
             title: "Kafka Streams with a corrupted task",
-            command: words(java),
+            command: words(&format!("{java}/StreamsCorruption.java")),
             provoked: "loses",
             control: "keeps",
+        },
+        Provocation {
+            title: "offsets of the Java producer after an abort",
+            command: words(&format!("{java}/UnsentOffsets.java")),
+            provoked: "hangs",
+            control: "returns",
         },
     ])
 }

@@ -1,6 +1,9 @@
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
@@ -25,7 +28,7 @@ public final class Billing {
         this.producer = producer;
     }
 
-    public static void main(String[] arguments) {
+    public static void main(String[] arguments) throws InterruptedException {
         if (arguments.length != 2) {
             throw new IllegalArgumentException("usage: Billing BOOTSTRAP_SERVERS INSTANCE_NAME");
         }
@@ -47,7 +50,7 @@ public final class Billing {
     }
 
     /** Rebalances happen only inside poll(), and no transaction is open there. So no rebalance listener is needed. */
-    private void run() {
+    private void run() throws InterruptedException {
         retry(producer::initTransactions);
         consumer.subscribe(List.of("orders"));
         while (true) {
@@ -60,7 +63,7 @@ public final class Billing {
             } catch (ProducerFencedException fenced) {
                 // This producer cannot recover. Exit, and let the supervisor decide whether to restart.
                 throw fenced;
-            } catch (KafkaException failure) {
+            } catch (KafkaException | ExecutionException failure) {
                 System.err.println("aborting the transaction: " + failure);
                 // After any other fatal error, this throws too.
                 retry(producer::abortTransaction);
@@ -69,10 +72,16 @@ public final class Billing {
         }
     }
 
-    private void commit(ConsumerRecords<String, String> orders) {
+    private void commit(ConsumerRecords<String, String> orders) throws ExecutionException, InterruptedException {
         producer.beginTransaction();
+        List<Future<?>> receipts = new ArrayList<>();
         for (ConsumerRecord<String, String> order : orders) {
-            producer.send(new ProducerRecord<>("receipts", order.key(), "receipt for " + order.value()));
+            receipts.add(producer.send(new ProducerRecord<>("receipts", order.key(), "receipt for " + order.value())));
+        }
+        // If a record fails while the offsets are queued, kafka-clients 4.4.0 can hang in the next transaction.
+        producer.flush();
+        for (Future<?> receipt : receipts) {
+            receipt.get();
         }
         // With the group metadata, the broker refuses the offsets if this consumer has lost its partitions.
         retry(() -> producer.sendOffsetsToTransaction(orders.nextOffsets(), consumer.groupMetadata()));
