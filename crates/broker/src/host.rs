@@ -8,6 +8,7 @@
 mod admission;
 mod clock;
 mod deferred;
+mod deliveries;
 pub(crate) mod doctor;
 mod driven;
 mod erasure;
@@ -28,7 +29,6 @@ mod lock;
 mod machine;
 mod mailbox;
 mod node_shares;
-mod outbox;
 mod past_state;
 mod protections;
 pub(crate) mod randomness;

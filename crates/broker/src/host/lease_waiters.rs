@@ -1,7 +1,7 @@
 //! Reads of durable state on the leader of a WAL. They wait only for the proof that no other node leads. That is
 //! usually the next commit; while the WAL commits nothing, a check of the bucket's claims stands in for it (C-46).
 
-use super::outbox::DelayedSend;
+use super::deliveries::DelayedSend;
 use ottla_types::LogPosition;
 use std::collections::VecDeque;
 

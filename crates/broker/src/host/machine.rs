@@ -3,6 +3,7 @@
 
 use super::clock::ConfirmedOffset;
 use super::deferred::DeferredCommands;
+use super::deliveries::{DelayedSend, Deliveries};
 use super::erasure::Erasure;
 use super::events::EventLog;
 use super::fencing::begin_on_copy;
@@ -13,7 +14,6 @@ use super::lease_waiters::LeaseWaiters;
 use super::linger::Linger;
 use super::live_settings::LiveSettings;
 use super::mailbox::{Inbox, Mailbox, Wakeup, mailbox};
-use super::outbox::{DelayedSend, Outbox};
 use super::protections::{ProtectionTimer, warn_of_clock_jump};
 use super::refused_batches::RefusedBatches;
 use super::replica::record_position;
@@ -124,7 +124,7 @@ pub(super) fn prepare(
         is_offline: options.log.is_offline,
         mailbox: mailbox.clone(),
         shard: OwnedShard::new(shard, log.reader()),
-        outbox: Outbox::new(log.assembler()),
+        deliveries: Deliveries::new(log.assembler()),
         log,
         inbox,
         ended,
@@ -188,7 +188,7 @@ pub(super) struct Machine {
     held: VecDeque<(LogPosition, DelayedSend)>,
     lease_waiters: LeaseWaiters,
     pub(super) durable: LogPosition,
-    pub(super) outbox: Outbox,
+    pub(super) deliveries: Deliveries,
     pub(super) linger: Linger,
     witness: WitnessFeed,
     /// The log must get nothing until the witness of the previous leader has been recalled.
@@ -257,7 +257,7 @@ impl Machine {
         }
         self.durable = self.log.durable();
         self.release();
-        self.outbox.take(true)();
+        self.deliveries.take(true)();
     }
 
     /// Sets how far the wall clock is ahead of the time passed to each turn.
@@ -325,7 +325,7 @@ impl Machine {
             self.linger.note_urgency();
         }
         match self.log.next_check().filter(|_| needed <= self.durable) {
-            _ if stamp <= self.durable => self.outbox.answers.push(send),
+            _ if stamp <= self.durable => self.deliveries.answers.push(send),
             Some(check) => self.lease_waiters.push(stamp, check, send),
             None => self.held.insert(self.held.partition_point(|(held, _)| *held <= stamp), (stamp, send)),
         }
@@ -382,7 +382,7 @@ impl Machine {
                     self.reply(reply);
                 }
                 Effect::Advanced(partition) => {
-                    self.outbox.readers.extend(self.shard.watchers().take(partition))
+                    self.deliveries.readers.extend(self.shard.watchers().take(partition))
                 }
             }
         }
@@ -458,7 +458,7 @@ impl Machine {
     fn hold(&mut self, held: DelayedSend) {
         let stamp = self.log.reply_position();
         if stamp <= self.durable {
-            self.outbox.answers.push(held);
+            self.deliveries.answers.push(held);
         } else {
             self.linger.note_urgency();
             self.held.push_back((stamp, held));
@@ -467,7 +467,7 @@ impl Machine {
 
     /// Sends the early replies whose records the witness holds, and sends it those that further replies wait for.
     pub(super) fn serve_witness(&mut self) {
-        let early = self.witness.release(self.durable, &mut self.outbox.answers);
+        let early = self.witness.release(self.durable, &mut self.deliveries.answers);
         self.metrics.early_acks.add(early);
     }
 
@@ -475,11 +475,11 @@ impl Machine {
         self.serve_witness();
         while self.held.front().is_some_and(|(stamp, _)| *stamp <= self.durable) {
             if let Some((_, held)) = self.held.pop_front() {
-                self.outbox.answers.push(held);
+                self.deliveries.answers.push(held);
             }
         }
         while let Some(waiter) = self.lease_waiters.pop(self.durable, || self.log.confirmed_check()) {
-            self.outbox.answers.push(waiter);
+            self.deliveries.answers.push(waiter);
         }
     }
 

@@ -28,10 +28,10 @@ impl Machine {
 
     /// Returns the part of a turn that runs after the lock is released.
     pub(super) fn follow_up(&mut self) -> impl FnOnce() + use<> {
-        self.outbox.take(self.linger.end_turn(self.last_turn))
+        self.deliveries.take(self.linger.end_turn(self.last_turn))
     }
 
-    /// Handles queued commands and any work that is due. The caller then empties the outbox. Returns false if the host
+    /// Handles queued commands and any work that is due. The caller then makes the deliveries. Returns false if the host
     /// should stop.
     pub(super) fn run_while(&mut self, now: Millis, has_time: impl Fn() -> bool) -> bool {
         self.shard.withdraw();

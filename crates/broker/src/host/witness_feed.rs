@@ -8,7 +8,7 @@
 //! A record is sent only if an early reply waits for it or for a later one. So without such replies the witness causes
 //! no traffic, and a record that becomes durable first is never sent.
 
-use super::outbox::DelayedSend;
+use super::deliveries::DelayedSend;
 use ottla_types::LogPosition;
 use ottla_types::record::{LogRecord, PartitionRecord, TransactionRecord};
 use std::collections::VecDeque;
@@ -141,9 +141,9 @@ impl WitnessFeed {
         }
     }
 
-    /// Moves the replies that may be sent, and the next shipment, to `outbox`. Returns how many of these replies
+    /// Moves the replies that may be sent, and the next shipment, to `deliveries`. Returns how many of these replies
     /// precede the log's write.
-    pub(super) fn release(&mut self, durable: LogPosition, outbox: &mut Vec<DelayedSend>) -> u64 {
+    pub(super) fn release(&mut self, durable: LogPosition, deliveries: &mut Vec<DelayedSend>) -> u64 {
         let confirmed = self.stream.as_ref().map_or(0, |stream| stream.confirmed.max(stream.durable));
         let is_safe = |reply: &mut EarlyReply| {
             reply.stamp <= durable || reply.needed.is_some_and(|needed| needed <= confirmed)
@@ -151,7 +151,7 @@ impl WitnessFeed {
         let mut early = 0;
         while let Some(reply) = self.replies.pop_front_if(is_safe) {
             early += u64::from(reply.stamp > durable);
-            outbox.push(reply.send);
+            deliveries.push(reply.send);
         }
         if let Some(stream) = &mut self.stream
             && stream.first_unsent() < stream.wanted
@@ -159,7 +159,7 @@ impl WitnessFeed {
         {
             let shipment = stream.next_shipment();
             // If the connection has ended, the dismissal of its witness follows.
-            outbox.push(DelayedSend::Read(Box::new(move || drop(ship.send(shipment)))));
+            deliveries.push(DelayedSend::Read(Box::new(move || drop(ship.send(shipment)))));
         }
         early
     }

@@ -23,7 +23,7 @@ impl DelayedSend {
     }
 }
 
-pub(super) struct Outbox {
+pub(super) struct Deliveries {
     /// Only replies that are already durable, or whose records the witness holds.
     pub(super) answers: Vec<DelayedSend>,
     /// The readers of partitions that have advanced.
@@ -31,16 +31,16 @@ pub(super) struct Outbox {
     assembler: Assembler,
 }
 
-impl Outbox {
-    pub(super) fn new(assembler: Assembler) -> Outbox {
-        Outbox { answers: Vec::new(), readers: Vec::new(), assembler }
+impl Deliveries {
+    pub(super) fn new(assembler: Assembler) -> Deliveries {
+        Deliveries { answers: Vec::new(), readers: Vec::new(), assembler }
     }
 
-    /// Empties the outbox. The returned closure wakes the readers, sends the replies, and starts a log write if
+    /// Takes all of them. The returned closure wakes the readers, sends the replies, and starts a log write if
     /// `writes`.
     pub(super) fn take(&mut self, writes: bool) -> impl FnOnce() + use<> {
-        let empty = Outbox::new(self.assembler.clone());
-        let Outbox { answers, readers, assembler } = std::mem::replace(self, empty);
+        let empty = Deliveries::new(self.assembler.clone());
+        let Deliveries { answers, readers, assembler } = std::mem::replace(self, empty);
         move || {
             readers.into_iter().for_each(WaitList::notify);
             answers.into_iter().for_each(DelayedSend::send);
