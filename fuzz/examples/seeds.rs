@@ -43,6 +43,7 @@ fn main() {
     logins();
     tokens();
     names();
+    replication();
     put(
         "json_schema",
         "pydantic",
@@ -134,4 +135,22 @@ fn put(target: &str, name: &str, seed: &[u8]) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target);
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join(name), seed).unwrap();
+}
+
+/// A transaction with a domain, an outbox row, an input offset and a heartbeat.
+fn replication() {
+    let column = |name: &str| [b"\0", name.as_bytes(), b"\0\0\0\0\x19\0\0\0\0"].concat();
+    let offsets = ["group_id", "topic", "partition", "next_offset"].map(column).concat();
+    let messages = [
+        [&b"B"[..], &[0; 20]].concat(),
+        b"Y\0\0\x40\0\0bytea\0".to_vec(),
+        [&b"R\0\0\0\0s\0t\0d\0\x02"[..], &column("i"), b"\0v\0\0\0\x40\0\0\0\0\0"].concat(),
+        b"I\0\0\0\0N\0\x02t\0\0\0\x24a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11t\0\0\0\x04\\xff".to_vec(),
+        [&b"R\0\0\0\x01ottla\0offsets\0d\0\x04"[..], &offsets].concat(),
+        [&b"U\0\0\0\x01K\0\x01nN\0\x04"[..], &b"t\0\0\0\x011".repeat(4)].concat(),
+        b"M\x01\0\0\0\0\0\0\0\0ottla\0\0\0\0\x07ottla_o".to_vec(),
+        [&b"C"[..], &[0; 25]].concat(),
+    ];
+    let framed = messages.map(|message| [vec![message.len() as u8], message].concat());
+    put("pgoutput", "transaction", &[vec![0], framed.concat()].concat());
 }

@@ -179,3 +179,27 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A listener certificate expires within two weeks."
+      - alert: OttlaOutboxStopped
+        expr: sum by (job, namespace, outbox) (ottla_outbox_state{state=~"starting|waiting|blocked|stopped|unconfigured"}) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "The outbox {{ $labels.outbox }} is not publishing. `ottla outbox describe` says why."
+      - alert: OttlaOutboxLagging
+        expr: ottla_outbox_lag_seconds > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The outbox {{ $labels.outbox }} is more than a minute behind its database."
+      - alert: OttlaOutboxRetainsWal
+        expr: ottla_outbox_retained_wal_bytes > 5e9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "An outbox's replication slot retains more than 5 GB of its database's WAL."
+      - alert: OttlaOutboxRecovered
+        expr: increase(ottla_outbox_recoveries_total[15m]) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The outbox {{ $labels.outbox }} has lost its replication slot, and has recovered from its table."

@@ -9,6 +9,7 @@ pub mod acls;
 pub mod configs;
 pub mod dead_letter;
 pub mod filter;
+pub mod outboxes;
 pub mod quotas;
 pub mod redriven;
 pub mod schema_diff;

@@ -87,6 +87,7 @@ mod tests;
 pub(crate) use api_versions::LEVEL_FEATURE;
 pub(crate) use dispatch::Dispatch;
 pub use dispatch::{LocalRequestError, answer_locally};
+pub(crate) use produce::{OwnBatchError, check_own_batch};
 
 use crate::context::Context;
 use crate::host::HostError;
@@ -279,7 +280,7 @@ apis! {
     describe_acls                   DescribeAclsRequest                 Repeats InOrder  Checked  Current;
     create_acls                     CreateAclsRequest                   Once    InOrder  Checked  Forwarded;
     delete_acls                     DeleteAclsRequest                   Once    InOrder  Checked  Forwarded;
-    describe_configs                DescribeConfigsRequest              Repeats InOrder  Checked  Current;
+    describe_configs                DescribeConfigsRequest              Repeats InOrder  Checked  ByRequest;
     alter_configs                   AlterConfigsRequest                 Once    InOrder  Checked  Forwarded;
     alter_replica_log_dirs          AlterReplicaLogDirsRequest          Once    InOrder  Checked  Forwarded;
     describe_log_dirs               DescribeLogDirsRequest              Repeats InOrder  Checked  Current;

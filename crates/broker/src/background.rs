@@ -1,10 +1,11 @@
-//! The topics that the broker writes without a request: dead-letter queues and `__consumer_offsets`.
+//! The topics that the broker writes without a request: dead-letter queues, `__consumer_offsets` and outboxes.
 //!
-//! Both writers derive their work from the durable state, so they start over after a failure or a restart.
+//! All writers derive their work from the durable state, so they start over after a failure or a restart.
 
 mod dead_letters;
 mod offset_records;
 mod offsets_topic;
+mod outbox;
 mod topic_io;
 
 use crate::context::Context;
@@ -20,7 +21,8 @@ const RETRY: Duration = Duration::from_secs(5);
 pub(crate) async fn run(ctx: Arc<Context>) {
     tokio::join!(
         retry("dead letters", || dead_letters::run(&ctx)),
-        retry("__consumer_offsets", || offsets_topic::run(&ctx))
+        retry("__consumer_offsets", || offsets_topic::run(&ctx)),
+        outbox::run(&ctx)
     );
 }
 

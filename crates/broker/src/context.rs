@@ -4,6 +4,7 @@ mod deleted_topics;
 pub(crate) mod faults;
 pub(crate) mod findings;
 mod nodes;
+pub(crate) mod outboxes;
 mod registry;
 mod request;
 mod status;
@@ -23,6 +24,7 @@ use crate::net::{RequestBudget, ResponseBudget};
 use crate::observe::loggers::Loggers;
 use crate::observe::node_health::NodeHealth;
 use crate::observe::trace::{Notes, Trace};
+use crate::outbox_database::Database;
 use crate::peers::handover::Writers;
 use crate::quota::Mutations;
 use crate::security::audit::AuditLog;
@@ -40,6 +42,7 @@ use ottla_core::config::Settings;
 use ottla_core::partitions::{ReadPlan, Source};
 use ottla_store::{LogReader, Prefetch};
 use ottla_wire::{ErrorCode, Text};
+use outboxes::Relays;
 use registry::RegistryResources;
 use std::io;
 use std::sync::Arc;
@@ -64,6 +67,8 @@ pub struct Context {
     /// The threads and the memory for expensive requests.
     pub(crate) work: Work,
     pub(crate) registry: Arc<RegistryResources>,
+    pub(crate) relays: Relays,
+    pub(crate) outbox_database: Option<Arc<dyn Database>>,
     pub(crate) limits: Limits,
     pub(crate) node_id: i32,
     pub(crate) role: Role,
@@ -105,6 +110,8 @@ pub struct ContextOptions {
     pub randomness: Randomness,
     /// The faults that a test injects.
     pub faults: Faults,
+    /// None in a build that cannot relay outboxes.
+    pub outbox_database: Option<Arc<dyn Database>>,
 }
 
 impl ContextOptions {
@@ -117,6 +124,7 @@ impl ContextOptions {
             trace: Trace::default(),
             randomness: Randomness::default(),
             faults: Faults::default(),
+            outbox_database: None,
         }
     }
 }
@@ -132,7 +140,8 @@ impl Context {
             (cluster_id, shard.catalog().given_settings().clone())
         });
         let (cluster_id, settings) = identity.await?;
-        let ContextOptions { advertised, data_folder, limits, trace, randomness, faults } = options;
+        let ContextOptions { advertised, data_folder, limits, trace, randomness, faults, outbox_database } =
+            options;
         let listener = Arc::new(Listener::plaintext(advertised));
         Ok(Context {
             share_sessions: ShareSessions::new(host.clone(), &settings),
@@ -146,6 +155,8 @@ impl Context {
             writers: Arc::default(),
             work: Work::new(&limits, (!reader.is_driven()).then(|| host.threads().io)),
             registry: Arc::new(RegistryResources::new(settings.memory.limit)),
+            relays: Relays::default(),
+            outbox_database,
             deleted_topics: DeletedTopics::default(),
             open_connections: OpenConnections::default(),
             host,

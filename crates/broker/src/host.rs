@@ -279,9 +279,24 @@ impl Host {
         unproven: Option<Arc<UnprovenDuplicates>>,
     ) -> Result<Result<ProduceOutcome, NoRoom>, HostError> {
         let (caller, outcome) = oneshot::channel();
-        let submission = ProduceSubmission { produce, caller, unproven, traced: self.asked() };
+        let submission = ProduceSubmission { produce, caller, unproven, sequel: None, traced: self.asked() };
         self.send(Message::Produce(Box::new(submission)))?;
         outcome.await.map_err(|_| HostError::Gone)?
+    }
+
+    /// As [`Host::produce`], followed by `command` in the same turn, so that both share one write of the log.
+    pub(crate) async fn produce_then<C: Command>(
+        &self,
+        produce: Produce,
+        command: C,
+    ) -> Result<Result<(ProduceOutcome, C::Reply), NoRoom>, HostError> {
+        let (caller, reply) = oneshot::channel();
+        let sequel: Option<Box<dyn Submission>> = Some(Box::new(Submitted { command, caller }));
+        let (caller, outcome) = oneshot::channel();
+        let submission = ProduceSubmission { produce, caller, unproven: None, sequel, traced: None };
+        self.send(Message::Produce(Box::new(submission)))?;
+        let Ok(outcome) = outcome.await.map_err(|_| HostError::Gone)?? else { return Ok(Err(NoRoom)) };
+        Ok(Ok((outcome, reply.await.map_err(|_| HostError::Gone)??)))
     }
 
     /// Reads the core's state. The result arrives once everything it depends on is durable.

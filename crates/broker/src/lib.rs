@@ -16,6 +16,7 @@ pub mod host;
 mod limits;
 mod net;
 mod observe;
+pub mod outbox_database;
 mod peers;
 mod quota;
 pub mod registry;

@@ -65,7 +65,7 @@ enum Item {
 struct Replies {
     queue: Arc<Mutex<Vec<Item>>>,
     waiting: Arc<AtomicUsize>,
-    outbox: Vec<Arc<Message>>,
+    deliveries: Vec<Arc<Message>>,
 }
 
 impl Machine for Replies {
@@ -82,7 +82,7 @@ impl Machine for Replies {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
             match item {
                 Item::Stop => return Run::Ended,
-                Item::Message(message) => self.outbox.push(message),
+                Item::Message(message) => self.deliveries.push(message),
             }
         }
     }
@@ -92,9 +92,9 @@ impl Machine for Replies {
     }
 
     fn follow_up(&mut self) -> FollowUp {
-        let outbox = std::mem::take(&mut self.outbox);
+        let deliveries = std::mem::take(&mut self.deliveries);
         Box::new(move || {
-            for message in outbox {
+            for message in deliveries {
                 *message.handled.lock().unwrap() = true;
                 message.reply.notify_one();
             }
@@ -138,7 +138,7 @@ fn check(submitters: usize, runs_in_a_row: usize, preemptions: usize) {
         let lock = Arc::new(MachineLock::new(runs_in_a_row));
         let queue = Arc::new(Mutex::new(Vec::new()));
         lock.install(Replies {
-            outbox: Vec::new(),
+            deliveries: Vec::new(),
             queue: Arc::clone(&queue),
             waiting: Arc::clone(lock.waiting()),
         });

@@ -6,6 +6,7 @@ mod configs;
 pub(crate) mod doctor;
 pub(crate) mod group;
 pub(crate) mod health;
+pub(crate) mod outbox;
 pub(crate) mod quota;
 pub(crate) mod schema;
 pub(crate) mod top;

@@ -2,7 +2,7 @@
 
 mod manual;
 
-use crate::admin::{acl, cluster, doctor, group, health, quota, schema, top, topic, txn, user};
+use crate::admin::{acl, cluster, doctor, group, health, outbox, quota, schema, top, topic, txn, user};
 use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::say;
@@ -57,6 +57,7 @@ enum Command {
     Group(group::Group),
     #[command(visible_alias = "transactions")]
     Txn(txn::Txn),
+    Outbox(outbox::Outbox),
     Doctor(doctor::Doctor),
     Cluster(cluster::Cluster),
     Top(top::Top),
@@ -153,6 +154,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Group(command) => command.run(out).await,
             Command::Txn(command) => command.run(out).await,
             Command::Cluster(command) => command.run(out).await,
+            Command::Outbox(command) => command.run(out).await,
             Command::Doctor(command) => command.run(out).await,
             Command::Top(command) => command.run(out).await,
             Command::Completions(command) => command.run(out),

@@ -10,6 +10,7 @@ use crate::groups::{self, GroupCommand};
 use crate::import::{self, ImportCommand};
 use crate::nodes::{self, NodeCommand};
 use crate::offsets::{self, OffsetCommand};
+use crate::outboxes::{self, OutboxCommand};
 use crate::partitions::{self, PartitionCommand};
 use crate::quotas::{self, QuotaCommand};
 use crate::registry::{self, RegistryCommand};
@@ -38,6 +39,8 @@ pub enum Input {
     ShareGroups(ShareCommand),
     /// A command for the offsets of groups.
     Offsets(OffsetCommand),
+    /// A command of an outbox's relay.
+    Outboxes(OutboxCommand),
     /// A command for ACLs.
     Acls(AclCommand),
     /// A command for users.
@@ -130,6 +133,10 @@ commands! {
         offsets::CommitOffsets -> CommitOffsetsReply,
         offsets::StageOffsets -> StageOffsetsReply,
         offsets::DeleteOffsets -> DeleteOffsetsReply,
+    }
+    Outboxes(OutboxCommand) {
+        outboxes::ClaimOutbox -> OutboxReply,
+        outboxes::AdvanceOutbox -> OutboxReply,
     }
     Acls(AclCommand) {
         acls::CreateAcls -> CreateAclsReply,

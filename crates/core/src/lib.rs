@@ -1,5 +1,5 @@
 //! The broker's decisions as state machines: catalog, partitions and producers, transactions, groups, offsets,
-//! ACLs, users, quotas, nodes, the schema registry.
+//! ACLs, users, quotas, nodes, outboxes, the schema registry.
 //! It must not know bytes on a wire or a disk, sockets, clocks, threads or Kafka's error codes.
 //!
 //! One [`Shard`] is a single writer. Its contract:
@@ -31,6 +31,7 @@ pub mod maintenance;
 mod memory;
 pub mod nodes;
 pub mod offsets;
+pub mod outboxes;
 pub mod partitions;
 pub mod quotas;
 mod reach;

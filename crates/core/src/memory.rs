@@ -62,11 +62,13 @@ pub struct StateBytes {
     pub access: usize,
     /// The schema registry.
     pub schemas: usize,
+    /// The ids of outbox rows that must still be deleted.
+    pub outboxes: usize,
 }
 
 impl StateBytes {
     /// Each part with its name.
-    pub fn parts(&self) -> [(&'static str, usize); 7] {
+    pub fn parts(&self) -> [(&'static str, usize); 8] {
         [
             ("topics", self.topics),
             ("partitions", self.partitions),
@@ -75,6 +77,7 @@ impl StateBytes {
             ("offsets", self.offsets),
             ("access", self.access),
             ("schemas", self.schemas),
+            ("outboxes", self.outboxes),
         ]
     }
 
@@ -87,6 +90,7 @@ impl StateBytes {
             + self.offsets
             + self.access
             + self.schemas
+            + self.outboxes
     }
 }
 

@@ -46,8 +46,10 @@ pub const HEALTH_LEVEL: i16 = 7;
 pub const OFFSET_RETENTION_LEVEL: i16 = 9;
 /// The level from which the log names a witness, without which no step is acknowledged early.
 pub const WITNESS_LEVEL: i16 = 10;
+/// The level from which the log holds the state of outboxes.
+pub const OUTBOX_LEVEL: i16 = 11;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = WITNESS_LEVEL;
+pub const MAX_LEVEL: i16 = OUTBOX_LEVEL;
 
 /// How many data object numbers one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

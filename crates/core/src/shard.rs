@@ -5,6 +5,7 @@ mod early_acks;
 mod fencing;
 mod hidden_topics;
 mod invariants;
+mod outbox;
 mod retention;
 mod snapshot;
 
@@ -22,6 +23,7 @@ use crate::input::Input;
 use crate::memory::{Baseline, StateBytes};
 use crate::nodes::{HISTORY_LEVEL, Nodes};
 use crate::offsets::Offsets;
+use crate::outboxes::Outboxes;
 use crate::partitions::{Partition, Partitions, TailPlan};
 use crate::quotas::Quotas;
 use crate::reach::Reach;
@@ -40,6 +42,7 @@ pub struct Shard {
     pub(crate) transactions: Transactions,
     pub(crate) groups: Groups,
     pub(crate) offsets: Offsets,
+    pub(crate) outboxes: Outboxes,
     pub(crate) acls: Acls,
     pub(crate) users: Users,
     pub(crate) quotas: Quotas,
@@ -82,6 +85,7 @@ impl Shard {
             transactions: Transactions::new(&settings),
             groups: Groups::new(&settings),
             offsets: Offsets::default(),
+            outboxes: Outboxes::default(),
             acls: Acls::default(),
             users: Users::default(),
             quotas: Quotas::default(),
@@ -169,6 +173,7 @@ impl Shard {
                 + self.quotas.bytes()
                 + self.delegation_tokens.bytes(),
             schemas: self.registry.counts().bytes,
+            outboxes: self.outboxes.bytes(),
         }
     }
 
@@ -215,6 +220,7 @@ impl Shard {
                 let others = offsets::Others { catalog, transactions, groups, nodes, wall };
                 self.offsets.step(now, command, others, out);
             }
+            Input::Outboxes(command) => self.step_outbox(now, command, out),
             Input::Acls(command) => self.acls.step(command, out),
             Input::Users(command) => {
                 // Remove the tokens first, so that no prefix of the log contains a token for a deleted user.
@@ -260,6 +266,7 @@ impl Shard {
                 self.partitions.apply_transaction(at.position, record);
                 self.transactions.apply(at.position, record, &self.reach);
                 self.offsets.apply_transaction(record);
+                self.outboxes.apply_transaction(record);
             }
             LogRecord::Groups(record) => {
                 self.groups.apply(record, &self.reach);
@@ -269,6 +276,7 @@ impl Shard {
                 self.groups.apply_offsets(record, &self.reach);
                 self.offsets.apply(at.position, record, &self.reach);
             }
+            LogRecord::Outboxes(record) => self.outboxes.apply(record),
             LogRecord::ChangeNoted(_) => {}
             LogRecord::Acls(record) => self.acls.apply(record),
             LogRecord::Users(record) => self.users.apply(record),
@@ -329,6 +337,11 @@ impl Shard {
     /// The committed and staged offsets of groups.
     pub fn offsets(&self) -> &Offsets {
         &self.offsets
+    }
+
+    /// How far each outbox has been relayed.
+    pub fn outboxes(&self) -> &Outboxes {
+        &self.outboxes
     }
 
     /// The ACLs.

@@ -8,6 +8,7 @@ mod init_producer_id;
 mod invariants;
 mod permits;
 mod producer_ids;
+mod relay;
 mod transaction;
 mod witness;
 
@@ -19,6 +20,8 @@ pub use command::{
 };
 pub use filter::TransactionFilter;
 pub(crate) use permits::{Step, Treatment};
+pub(crate) use relay::is_reserved;
+pub use relay::outbox_transactional_id;
 pub use transaction::Transaction;
 pub use witness::WitnessCommand;
 

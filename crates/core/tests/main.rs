@@ -7,6 +7,7 @@ mod invariants;
 mod maintenance;
 mod memory;
 mod nodes;
+mod outboxes;
 mod pieces;
 mod registry;
 mod rules;

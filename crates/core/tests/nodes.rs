@@ -19,7 +19,7 @@ fn registration(port: u16, leads: bool) -> RegisterNode {
     RegisterNode { zone: None, listeners, internal: leads.then(|| address(1)), max_level: MAX_LEVEL }
 }
 
-fn submit<C: Command>(shard: &mut Shard, command: C) -> C::Reply {
+pub(crate) fn submit<C: Command>(shard: &mut Shard, command: C) -> C::Reply {
     let mut effects = Effects::default();
     let ticket = Ticket::new(TicketId(0));
     let mut reply = None;
@@ -36,7 +36,7 @@ fn submit<C: Command>(shard: &mut Shard, command: C) -> C::Reply {
     reply.unwrap()
 }
 
-fn successor(shard: &Shard) -> Shard {
+pub(crate) fn successor(shard: &Shard) -> Shard {
     let mut restored = Shard::new(Settings::default());
     shard.snapshot().iter().for_each(|row| restored.restore(row));
     restored

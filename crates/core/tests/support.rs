@@ -70,8 +70,12 @@ impl Tickets {
             Input::Tick | Input::Durable(_) | Input::Partitions(PartitionCommand::InstallParts(_)) => {}
             // The tests of access control have a shard of their own.
             Input::Acls(_) | Input::Users(_) | Input::Quotas(_) | Input::DelegationTokens(_) => {}
-            // So have those of share groups, streams groups, nodes, the registry and imports.
-            Input::ShareGroups(_) | Input::Nodes(_) | Input::Registry(_) | Input::Import(_) => {}
+            // So have those of share groups, streams groups, nodes, the registry, imports and outboxes.
+            Input::ShareGroups(_)
+            | Input::Nodes(_)
+            | Input::Registry(_)
+            | Input::Import(_)
+            | Input::Outboxes(_) => {}
             Input::Catalog(command) => match command {
                 CatalogCommand::CreateTopics(_, ticket) => note!(ticket, Answer::CreateTopics),
                 CatalogCommand::CreateOffsetsTopic(..) => {}

@@ -10,6 +10,7 @@ mod group;
 mod import;
 mod node;
 mod offsets;
+mod outbox;
 mod partition;
 mod registry;
 mod restored;
@@ -27,7 +28,7 @@ use crate::span::FieldValue;
 use field::Field;
 use ottla_types::record::{
     AclRecord, CatalogRecord, DelegationTokenRecord, GroupRecord, LogRecord, NodeRecord, OffsetRecord,
-    PartitionRecord, QuotaRecord, RegistryRecord, TransactionRecord, UserRecord,
+    OutboxRecord, PartitionRecord, QuotaRecord, RegistryRecord, TransactionRecord, UserRecord,
 };
 
 /// Every kind of record with its frozen tag, the version that is written, its frozen name, and its place in
@@ -108,6 +109,8 @@ kinds! {
     65 0 OffsetsStaged = Offsets(OffsetRecord::OffsetsStaged);
     66 0 OffsetsDeleted = Offsets(OffsetRecord::OffsetsDeleted);
     67 0 OffsetsRetained = Offsets(OffsetRecord::OffsetsRetained);
+    68 0 OutboxUpdated = Outboxes(OutboxRecord::Updated);
+    69 0 OutboxStaged = Outboxes(OutboxRecord::Staged);
     72 0 VersionRegistered = Registry(RegistryRecord::VersionRegistered);
     73 0 VersionsDeleted = Registry(RegistryRecord::VersionsDeleted);
     74 0 VersionsRemoved = Registry(RegistryRecord::VersionsRemoved);

@@ -520,6 +520,22 @@ fn placements() -> Vec<LogRecord> {
     ]
 }
 
+fn outboxes() -> Vec<LogRecord> {
+    let state = Box::new(OutboxState {
+        source: OutboxSource { system_id: 1, database: 2, table: 3, id_column: 4 },
+        timeline: 5,
+        publication: "p".to_owned(),
+        phase: OutboxPhase::Streaming,
+        position: OutboxPosition { lsn: Lsn(6), commit_micros: Some(7) },
+        horizon: Lsn(8),
+        table: TableContent::LosesRows,
+        first_id_list: 9,
+        recoveries: 10,
+    });
+    let update = OutboxUpdated { name: "o".to_owned(), state, ids: Bytes::from_static(b"\x01\x01\x00a") };
+    vec![update.clone().into(), OutboxStaged { producer_id: ProducerId(11), update }.into()]
+}
+
 fn schema() -> Arc<StoredSchema> {
     let content = SchemaContent {
         schema_type: SchemaType::Json,
@@ -579,6 +595,7 @@ fn records() -> Vec<LogRecord> {
         deletions(),
         groups(),
         offsets(),
+        outboxes(),
     ];
     [entries.concat(), registry(), rows(), registry_rows(), vec![hidden_topic_row()]].concat()
 }

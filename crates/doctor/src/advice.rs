@@ -54,6 +54,30 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
              ottla.transactions.early.ack.pattern."
                 .to_owned()
         }
+        Code::OutboxStopped => {
+            "Follow the advice in the evidence. `ottla outbox describe` shows the current state."
+                .to_owned()
+        }
+        Code::OutboxRecovered => {
+            "Nothing was lost or repeated. If there was no failover, check max_slot_wal_keep_size, and what drops \
+             slots or changes the publication."
+                .to_owned()
+        }
+        Code::OutboxRowsDeleted => {
+            "Let only Ottla delete the rows. Once the outbox has no lag, run `ottla outbox resume NAME --from \
+             table` to turn automatic recovery back on."
+                .to_owned()
+        }
+        Code::OutboxUnlimitedWal => {
+            "Set max_slot_wal_keep_size in PostgreSQL. With delete=true, the outbox recovers when its slot \
+             exceeds that limit."
+                .to_owned()
+        }
+        Code::OutboxIgnoredChange => {
+            "Only insert into the outbox table, and keep only the offsets of existing partitions and consumer \
+             groups in ottla.offsets."
+                .to_owned()
+        }
         Code::ReadUncommitted => {
             let setting = setting(library, [
                 "isolation.level=read_committed",

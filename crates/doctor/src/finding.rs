@@ -34,6 +34,16 @@ pub enum Code {
     UncommittedPartition,
     /// The broker has refused a commit after several nodes crashed, and the application had to repeat its input.
     RefusedCommit,
+    /// An outbox publishes nothing until an operator steps in.
+    OutboxStopped,
+    /// An outbox has replaced its replication slot.
+    OutboxRecovered,
+    /// Something other than the relay deletes from an outbox table.
+    OutboxRowsDeleted,
+    /// An outbox's replication slot may retain any amount of WAL.
+    OutboxUnlimitedWal,
+    /// A row of an outbox was updated, or an input offset has no partition or group.
+    OutboxIgnoredChange,
 }
 
 impl Code {
@@ -52,6 +62,11 @@ impl Code {
         Code::OffsetBeyondEnd,
         Code::UncommittedPartition,
         Code::RefusedCommit,
+        Code::OutboxStopped,
+        Code::OutboxRecovered,
+        Code::OutboxRowsDeleted,
+        Code::OutboxUnlimitedWal,
+        Code::OutboxIgnoredChange,
     ];
 
     /// The stable name, as in JSON, logs and metrics.
@@ -70,6 +85,11 @@ impl Code {
             Code::OffsetBeyondEnd => "offset-beyond-end",
             Code::UncommittedPartition => "uncommitted-partition",
             Code::RefusedCommit => "refused-commit",
+            Code::OutboxStopped => "outbox-stopped",
+            Code::OutboxRecovered => "outbox-recovered",
+            Code::OutboxRowsDeleted => "outbox-rows-deleted",
+            Code::OutboxUnlimitedWal => "outbox-unlimited-wal",
+            Code::OutboxIgnoredChange => "outbox-ignored-change",
         }
     }
 
@@ -104,6 +124,17 @@ impl Code {
             Code::RefusedCommit => {
                 "A commit was refused after several nodes crashed, which loses records unless the consumer rewinds."
             }
+            Code::OutboxStopped => "An outbox has stopped, so its rows are not published.",
+            Code::OutboxRecovered => {
+                "An outbox has recovered from its table, so some records may not be in commit order."
+            }
+            Code::OutboxRowsDeleted => {
+                "Something else deletes from an outbox table, so a lost slot would lose rows."
+            }
+            Code::OutboxUnlimitedWal => {
+                "An outbox's slot can fill the database's disk while the relay is down."
+            }
+            Code::OutboxIgnoredChange => "An outbox has ignored a change in its database.",
         }
     }
 }

@@ -107,6 +107,30 @@ impl Findings {
         if has_risen { Update::New(Box::new(known.to_finding())) } else { Update::Repeated }
     }
 
+    /// Adds a finding that its source has already worded.
+    pub fn raise(&mut self, mut finding: Finding) -> Update {
+        if self.silences.covers(&finding) {
+            return Update::Ignored;
+        }
+        let known = self.entries.get(&key_of(&finding)).map(|known| &known.finding);
+        let update = match known.filter(|known| is_current(known, finding.last_seen_ms)) {
+            Some(known) => {
+                // A lasting condition is raised again and again, so that it does not expire.
+                finding.count = known.count + u64::from(known.evidence != finding.evidence);
+                finding.first_seen_ms = known.first_seen_ms;
+                Update::Repeated
+            }
+            None => Update::New(Box::new(finding.clone())),
+        };
+        self.insert(finding);
+        update
+    }
+
+    /// Removes the finding about a transactional id, because its condition has ended.
+    pub fn resolve(&mut self, code: Code, transactional_id: &str) {
+        self.entries.remove(&key(code, [None, Some(transactional_id), None], &[]));
+    }
+
     /// Adds the findings of another node, unless this one has later evidence of the same.
     pub fn merge(&mut self, findings: Vec<Finding>) {
         for finding in findings {

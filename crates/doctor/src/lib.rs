@@ -16,6 +16,7 @@ mod findings;
 mod handover;
 mod input;
 mod observer;
+mod outbox;
 mod producer;
 mod silence;
 mod story;
@@ -32,6 +33,7 @@ pub use event::{
 pub use finding::{Client, Code, Finding, OffsetRange, Severity};
 pub use findings::{Findings, RETENTION_MS, Update};
 pub use observer::Observer;
+pub use outbox::outbox_finding;
 pub use silence::Silences;
 pub use story::{ConsumedOffsets, ProducedRecords, TransactionStory};
 pub use symptom::{Symptom, TopicNames};

@@ -10,6 +10,8 @@ mod config;
 mod error;
 mod node;
 mod offline;
+#[cfg(feature = "outbox")]
+mod outbox;
 mod sockets;
 mod storage;
 mod users;

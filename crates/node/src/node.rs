@@ -337,6 +337,8 @@ async fn serve(
         limits: Limits::of(&settings),
         trace: Trace::new(settings.io.trace_bytes),
         faults: faults.clone(),
+        #[cfg(feature = "outbox")]
+        outbox_database: Some(Arc::new(crate::outbox::Postgres { settings })),
         ..ContextOptions::new(advertised, storage_name(config))
     };
     if let Some(ring) = config.trace {

@@ -31,6 +31,7 @@
 //! | `http` | the console, metrics and health checks |
 //! | `registry` | the schema registry; it includes `http` |
 //! | `postgres` | the newest part of the log of a cluster in PostgreSQL; it includes `s3` |
+//! | `outbox` | relaying outbox tables from PostgreSQL; it includes `tls` |
 //! | `s3` | the log, or its archive, in a bucket of S3, Google Cloud Storage or Azure; it includes `tls` |
 //! | `tap` | a proxy that reports every frame |
 //! | `cli` (default) | all of these, configuration files, and the binary |

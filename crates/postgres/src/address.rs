@@ -21,7 +21,7 @@ pub struct Address {
     pub url: String,
     /// In the order of the string.
     pub servers: Vec<Server>,
-    pub(crate) password: Password,
+    password: Password,
     pub(crate) tls: Tls,
     pub(crate) socket: SocketOptions,
     pub(crate) connect_timeout: Duration,
@@ -47,6 +47,12 @@ impl Address {
             socket: SocketOptions::new(&settings)?,
             connect_timeout: connect_timeout.unwrap_or(DEFAULT_CONNECT_TIMEOUT),
         })
+    }
+
+    pub(crate) fn password_for(&self, server: &Server) -> io::Result<Option<String>> {
+        let database = server.config.get_dbname().unwrap_or_default();
+        let user = server.config.get_user().unwrap_or_default();
+        self.password.find([&server.host, &server.port.to_string(), database, user])
     }
 }
 

@@ -52,9 +52,7 @@ impl Connection {
     /// Logs in to one of the servers of the address.
     pub fn open(address: &Address, server: &Server) -> io::Result<Connection> {
         let mut config = server.config.clone();
-        let database = config.get_dbname().unwrap_or_default();
-        let login = [&server.host, &server.port.to_string(), database, config.get_user().unwrap_or_default()];
-        if let Some(password) = address.password.find(login)? {
+        if let Some(password) = address.password_for(server)? {
             config.password(password);
         }
         let limit = address.connect_timeout;

@@ -18,6 +18,8 @@ mod password;
 #[cfg(feature = "client")]
 mod server;
 #[cfg(feature = "client")]
+pub mod session;
+#[cfg(feature = "client")]
 mod tls;
 #[cfg(feature = "client")]
 mod transport;

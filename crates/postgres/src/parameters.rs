@@ -48,7 +48,7 @@ const KEYWORDS: [(&str, &str, Values); 43] = [
     ("target_session_attrs", "PGTARGETSESSIONATTRS", Only(&["any", "read-write", "primary"])),
     // Only the primary is used, so the order of the servers does not matter.
     ("load_balance_hosts", "PGLOADBALANCEHOSTS", Only(&["disable", "random"])),
-    // Keys are ASCII, and values are binary.
+    // Every connection asks for UTF-8.
     ("client_encoding", "PGCLIENTENCODING", Any),
     ("replication", "", Only(&["false", "off", "no", "0"])),
     ("min_protocol_version", "PGMINPROTOCOLVERSION", Only(&["3.0"])),

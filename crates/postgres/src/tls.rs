@@ -150,10 +150,15 @@ impl TlsConnect<Transport> for Handshake {
 
 pub(crate) struct Stream(tokio_rustls::client::TlsStream<Transport>);
 
+impl Stream {
+    pub(crate) fn certificate_hash(&self) -> Option<Vec<u8>> {
+        end_point_hash(self.0.get_ref().1.peer_certificates()?.first()?)
+    }
+}
+
 impl TlsStream for Stream {
     fn channel_binding(&self) -> ChannelBinding {
-        let hash = self.0.get_ref().1.peer_certificates().and_then(|chain| end_point_hash(chain.first()?));
-        hash.map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
+        self.certificate_hash().map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
     }
 }
 

@@ -7,6 +7,7 @@ mod batch;
 mod debug_check;
 mod ids;
 pub mod library;
+mod murmur;
 mod object;
 pub mod record;
 pub mod registry;
@@ -19,5 +20,6 @@ pub use ids::{
     LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition, next_sequence,
     sequence_after,
 };
+pub use murmur::partition_of;
 pub use object::{NeededObjects, ObjectAddress};
 pub use split_mix::SplitMix64;

@@ -16,6 +16,7 @@ mod group;
 mod import;
 mod node;
 mod offsets;
+mod outbox;
 mod partition;
 mod quota;
 mod registry;
@@ -46,6 +47,10 @@ pub use node::{
 pub use offsets::{
     CommittedOffset, OffsetRecord, OffsetsCommitted, OffsetsDeleted, OffsetsRestored, OffsetsRetained,
     OffsetsStaged, StagedRestored,
+};
+pub use outbox::{
+    Lsn, OutboxPhase, OutboxPosition, OutboxRecord, OutboxSource, OutboxStaged, OutboxState, OutboxUpdated,
+    TableContent,
 };
 pub use partition::{
     AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchReferenced, BatchesAdopted,
@@ -89,6 +94,8 @@ pub enum LogRecord {
     Groups(GroupRecord),
     /// A change to a group's offsets.
     Offsets(OffsetRecord),
+    /// A change to an outbox.
+    Outboxes(OutboxRecord),
     /// Who makes the destructive change that follows.
     ChangeNoted(ChangeNoted),
     /// A change to ACLs.
@@ -206,6 +213,10 @@ records! {
         OffsetsRetained(OffsetsRetained),
         OffsetsRestored(OffsetsRestored),
         StagedRestored(StagedRestored),
+    }
+    Outboxes(OutboxRecord) {
+        Updated(OutboxUpdated),
+        Staged(OutboxStaged),
     }
     Acls(AclRecord) {
         AclsChanged(AclsChanged),

@@ -32,6 +32,7 @@ const BROKER_NAVIGATION: &[NavSection] = &[
             ("Schemas", "/schemas"),
             ("Groups", "/groups"),
             ("Transactions", "/transactions"),
+            ("Outboxes", "/outboxes"),
             ("Findings", "/findings"),
             ("Configuration", "/config"),
         ],

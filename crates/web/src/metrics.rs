@@ -7,6 +7,7 @@ mod broker;
 mod clients;
 mod findings;
 mod maintenance;
+mod outboxes;
 mod process;
 mod registry;
 mod security;
@@ -128,6 +129,7 @@ impl Collector for Scrape {
         broker::log(&self.app, &mut encoder)?;
         if !self.app.broker.is_replica() {
             maintenance::write(self.app.broker.metrics(), &mut encoder)?;
+            outboxes::write(&self.app.broker.own_outboxes(), &mut encoder)?;
             findings::write(&self.app.broker.own_findings(), &mut encoder)?;
         }
         serial::write(self.app.broker.metrics(), &mut encoder)?;

@@ -15,6 +15,7 @@ pub(crate) mod log_levels;
 pub(crate) mod login;
 pub(crate) mod messages;
 pub(crate) mod nodes;
+pub(crate) mod outboxes;
 pub(crate) mod overview;
 pub(crate) mod quotas;
 pub(crate) mod record;

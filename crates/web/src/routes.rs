@@ -142,6 +142,7 @@ fn administration(table: &mut RouteTable) {
     table.page("/group/config", Right::Group("id", &[DescribeConfigs]), pages::group_config::group_config);
     table.page("/group-configs", Right::Cluster(DescribeConfigs), pages::group_config::configured_groups);
     table.page("/connections", Right::Cluster(Describe), pages::connections::connections);
+    table.page("/outboxes", Right::Cluster(Describe), pages::outboxes::outboxes);
     table.page("/nodes", Right::Cluster(Describe), pages::nodes::nodes);
     table.page("/log-levels", Right::Cluster(DescribeConfigs), pages::log_levels::log_levels);
     let actions = [

@@ -14,6 +14,7 @@ mod bucket;
 mod client;
 mod cluster;
 mod crash_points;
+mod database;
 mod exhausted_epochs;
 mod fetch;
 mod heartbeater;
@@ -26,6 +27,7 @@ mod nemesis;
 mod network;
 mod networked;
 mod order;
+mod outbox;
 mod owner;
 mod panics;
 mod past;
@@ -98,6 +100,8 @@ pub const LATE_BATCHES_SEEDS: u64 = 9_000_000_000;
 pub const EARLY_ACK_SEEDS: u64 = 10_000_000_000;
 /// The first seed in which the disk is replaced by earlier backups while the clients keep running.
 pub const RECOVERY_SEEDS: u64 = 11_000_000_000;
+/// The first seed with an outbox. Of four seeds, two have a disk, one a cluster, and one a cluster with a WAL.
+pub const OUTBOX_SEEDS: u64 = 12_000_000_000;
 
 /// The result of a seed.
 #[derive(Clone, Debug)]
@@ -188,6 +192,9 @@ async fn exercise(world: &Arc<World>, random: &mut Random) {
         // The next life begins with a correct clock.
         world.order(Order::End(Fate::Stopped));
     }
+    if world.plan.has_outbox() {
+        return outbox::finish(world, random).await;
+    }
     // Requests in flight arrive.
     sleep(ms(2 * LATEST)).await;
     if timeout(ms(24 * 3_600_000), reader::drain(world, random)).await.is_err() {
@@ -245,6 +252,9 @@ async fn work(world: &Arc<World>, random: &mut Random) {
     }
     for number in 0..crew.registrars {
         clients.spawn(registrar::run(Arc::clone(world), number, random.fork()));
+    }
+    if world.plan.has_outbox() {
+        clients.spawn(outbox::work(Arc::clone(world), random.fork()));
     }
     let all = async {
         while clients.join_next().await.is_some() {}
@@ -327,6 +337,8 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("commits refused after a crash", get(&figures.refused_commits)),
         ("early acknowledgements", get(&figures.early_acks)),
         ("records recovered from a witness", get(&figures.recovered_records)),
+        ("outbox rows", get(&figures.outbox_rows)),
+        ("outbox recoveries", get(&figures.outbox_recoveries)),
         ("fetches of readers", get(&figures.reads)),
         ("audits of the table", get(&figures.audits)),
         ("rows seen compacted", get(&figures.compacted)),

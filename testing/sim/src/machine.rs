@@ -127,8 +127,8 @@ impl Machine {
             self.world.say(format_args!("machine: {fate:?}"));
             match fate {
                 Fate::Over => return,
-                // A log that leaves syncs to the system does not promise to survive a power failure.
-                Fate::Power if !self.world.plan.lazy => {
+                // A log that leaves syncs to the system does not promise to survive a power failure. An outbox does.
+                Fate::Power if !self.world.plan.lazy || self.world.plan.has_outbox() => {
                     count(&self.world.figures.power);
                     self.medium = self.medium.crash();
                 }
@@ -473,7 +473,8 @@ async fn open(world: Arc<World>, host: Host, reader: LogReader, randomness: Rand
         let _ = host.submit(RaiseLevel { level: HISTORY_LEVEL, validate_only: false }).await;
     }
     let advertised = AdvertisedAddress { host: "broker".to_owned(), port: 9092 };
-    let options = ContextOptions { randomness, ..ContextOptions::new(advertised, "memory") };
+    let outbox_database = Some(world.outbox.database());
+    let options = ContextOptions { randomness, outbox_database, ..ContextOptions::new(advertised, "memory") };
     if let Ok(context) = Context::new(host, reader, options).await {
         world.open(StreamServer::new(context));
         world.say(format_args!("machine: open, life {}", world.figures.lives.load(Relaxed)));

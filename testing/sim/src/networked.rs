@@ -91,6 +91,9 @@ pub(crate) async fn play(seed: u64, text: bool) -> Report {
     database.iter().for_each(|database| database.set_faults(0));
     (0..NODES).for_each(|node| cluster.recover(node));
     probes.check(None, "the last fault").await;
+    if world.plan.has_outbox() {
+        crate::outbox::finish(&world, &mut random).await;
+    }
 
     if let Some((database, old_copy)) = database.as_ref().zip(old_copy) {
         copies::check(&world, &bucket, &time, &old_copy, random.next()).await;

@@ -4,7 +4,7 @@ use crate::pipe::Latency;
 use crate::random::Random;
 use crate::{
     BUCKET_SEEDS, EARLY_ACK_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS,
-    RECOVERY_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS, WAL_SEEDS,
+    OUTBOX_SEEDS, RECOVERY_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS, WAL_SEEDS,
 };
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
@@ -241,7 +241,8 @@ impl Plan {
             NETWORKED_SEEDS..LATE_BATCHES_SEEDS => self.networked_cluster(c),
             LATE_BATCHES_SEEDS..EARLY_ACK_SEEDS => self.aborts_without_flush(Purge::SeveralBatches, c),
             EARLY_ACK_SEEDS..RECOVERY_SEEDS => self.early_acks(c),
-            RECOVERY_SEEDS.. => self.recoveries(c),
+            RECOVERY_SEEDS..OUTBOX_SEEDS => self.recoveries(c),
+            OUTBOX_SEEDS.. => self.outbox(c),
         }
         self.crew.registrars = if (REGISTRY_SEEDS..WAL_SEEDS).contains(&seed) { 3 } else { 0 };
     }
@@ -368,7 +369,31 @@ impl Plan {
     }
 
     pub(crate) fn has_recoveries(&self) -> bool {
-        self.seed >= RECOVERY_SEEDS
+        (RECOVERY_SEEDS..OUTBOX_SEEDS).contains(&self.seed)
+    }
+
+    /// The relay is the only producer. Small segments make it publish a large transaction in pieces.
+    fn outbox(&mut self, c: &mut Random) {
+        self.lazy = c.per_mille(400);
+        if self.seed % 4 >= 2 {
+            self.networked_cluster(c);
+        }
+        self.crew = NO_CLIENTS;
+        self.segment_size = 64 << 10;
+        self.faults.machine = c.pick(&[Some(3000), Some(8000)]);
+        self.faults.clock = false;
+    }
+
+    pub(crate) fn has_outbox(&self) -> bool {
+        self.seed >= OUTBOX_SEEDS
+    }
+
+    pub(crate) fn deletes_outbox_rows(&self) -> bool {
+        self.seed % 5 != 4
+    }
+
+    pub(crate) fn changes_publication(&self) -> bool {
+        self.seed.is_multiple_of(3)
     }
 
     /// In a third of the clusters, the topics take the paths in turn, so that transactions span them.
@@ -380,6 +405,7 @@ impl Plan {
     pub(crate) fn has_wal(&self) -> bool {
         (WAL_SEEDS..LATE_BATCHES_SEEDS).contains(&self.seed)
             || (self.has_early_acks() && matches!(self.seed % 8, 3 | 6))
+            || (self.has_outbox() && self.seed % 4 == 3)
     }
 
     /// Consumer groups, streams groups, or groups that migrate between the classic and the consumer protocol.
@@ -515,6 +541,11 @@ impl Plan {
             given.insert("ottla.adopt.min.batch.bytes".to_owned(), "0".to_owned());
             given.insert("ottla.erase.delay.ms".to_owned(), "100".to_owned());
             given.remove("ottla.run.max.bytes");
+        }
+        if self.has_outbox() {
+            given.insert("num.partitions".to_owned(), "3".to_owned());
+            given.insert("ottla.outbox.model.url".to_owned(), "postgres://model".to_owned());
+            given.insert("ottla.outbox.model.delete".to_owned(), self.deletes_outbox_rows().to_string());
         }
         if self.has_early_acks() {
             given.insert("ottla.transactions.early.ack.pattern".to_owned(), ".*".to_owned());

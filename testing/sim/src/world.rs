@@ -1,6 +1,7 @@
 //! The shared state of a run: the time, the trace, the history, and the connections to the broker.
 
 use crate::crash_points::CrashPoints;
+use crate::database::Outbox;
 use crate::ledger::Ledger;
 use crate::lock::hold;
 use crate::network::Network;
@@ -68,6 +69,7 @@ pub(crate) struct World {
     pub(crate) queue: Mutex<QueueHistory>,
     pub(crate) registrations: Mutex<Registrations>,
     pub(crate) recoveries: Mutex<RecoveryHistory>,
+    pub(crate) outbox: Outbox,
     pub(crate) crash_points: CrashPoints,
     pub(crate) figures: Figures,
 }
@@ -117,6 +119,8 @@ pub(crate) struct Figures {
     pub(crate) registrations: AtomicU64,
     /// Backups that have replaced the disk.
     pub(crate) recoveries: AtomicU64,
+    pub(crate) outbox_rows: AtomicU64,
+    pub(crate) outbox_recoveries: AtomicU64,
     pub(crate) restores: AtomicU64,
     pub(crate) restored_aborts: AtomicU64,
 }
@@ -127,6 +131,7 @@ impl World {
             network: plan
                 .cluster
                 .map(|_| Arc::new(Network::new(NODES, plan.latency, Random::new(!plan.seed)))),
+            outbox: Outbox::new(plan.seed),
             late_inits: Mutex::default(),
             plan,
             start: Instant::now(),
@@ -264,6 +269,7 @@ impl World {
 
     /// The broker can be reached.
     pub(crate) fn open(&self, server: StreamServer) {
+        self.outbox.note_broker(server.context());
         let background = tokio::spawn(server.background()).abort_handle();
         *hold(&self.open) = Some(Open { server, connections: vec![background] });
     }

@@ -5,9 +5,10 @@
 mod broker;
 mod dead_letters;
 mod loggers;
+mod outbox;
 
 use super::common::authorization::{Verdict, denied_text};
-use super::common::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC};
+use super::common::config_rows::{self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, OUTBOX, TOPIC};
 use super::common::topic_error;
 use super::{AnswerError, named_once};
 use crate::context::Context;
@@ -201,6 +202,10 @@ async fn alter(
     let mut changes = Vec::new();
     for one in asked {
         let resource = key(&one);
+        if one.resource_type == OUTBOX {
+            results.push(ResourceResult::new(resource, outbox::act(ctx, session, &one, validate_only).await));
+            continue;
+        }
         let keys: Vec<Text> = one.ops.iter().map(|(key, ..)| key.clone()).collect();
         if one.resource_type == CLIENT_METRICS {
             // The patterns of a subscription are compiled.

@@ -3,14 +3,15 @@
 //! default.
 
 mod deleted_topics;
+mod outboxes;
 
 use super::common::authorization::{Verdict, denied_text};
 use super::common::config_rows::{
-    self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, Row, Source, TOPIC,
+    self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Layers, OUTBOX, Row, Source, TOPIC,
 };
 use super::common::packed_rows::RowPacker;
 use super::common::topic_error;
-use super::{AnswerError, Outcome};
+use super::{AnswerError, OnReplica, Outcome};
 use crate::context::Context;
 use crate::security::authorizer::Rights;
 use crate::session::Session;
@@ -68,6 +69,12 @@ pub(crate) fn authorize(
     Verdict::without(denied, |response: &mut DescribeConfigsResponse, denied| response.results.extend(denied))
 }
 
+/// Only the leader knows what its relays are doing.
+pub(crate) fn on_replica(request: &DescribeConfigsRequest) -> OnReplica {
+    let has_outbox = request.resources.iter().any(|one| one.resource_type == OUTBOX);
+    if has_outbox { OnReplica::Forwarded } else { OnReplica::Current }
+}
+
 pub(crate) async fn answer(
     ctx: &Context,
     session: &Session,
@@ -77,6 +84,9 @@ pub(crate) async fn answer(
     let mut resources = request.resources;
     if let [DescribeConfigsResource { resource_type: DELETED_TOPICS, .. }] = resources[..] {
         return Ok(Outcome::Send(deleted_topics::answer(ctx, session).await?));
+    }
+    if let [DescribeConfigsResource { resource_type: OUTBOX, .. }] = resources[..] {
+        return Ok(Outcome::Send(outboxes::answer(ctx)));
     }
     if resources.len() > MAX_WITH_REPEATS {
         resources = merge(resources);

@@ -118,6 +118,7 @@ fn refused(code: ErrorCode) -> InitProducerIdResponse {
 fn code(error: InitError, version: i16) -> ErrorCode {
     match error {
         InitError::NoId => ErrorCode::INVALID_REQUEST,
+        InitError::Reserved => ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
         InitError::BadTimeout => ErrorCode::INVALID_TRANSACTION_TIMEOUT,
         // Versions before 4 do not know PRODUCER_FENCED (T-38).
         InitError::Fenced if version <= 3 => ErrorCode::INVALID_PRODUCER_EPOCH,

@@ -6,11 +6,13 @@
 
 mod check;
 mod duplicate;
+mod own_batch;
 mod reference;
 mod route;
 mod schedule;
 mod validation;
 
+pub(crate) use own_batch::{OwnBatchError, check_own_batch};
 pub(crate) use reference::upload;
 pub(crate) use route::Route;
 
@@ -289,6 +291,10 @@ const MAX_NAME_BYTES: usize = 249;
 /// The maximum overhead of a batch's log record.
 const BATCH_OVERHEAD: u64 = 512;
 
+fn largest_batch(ctx: &Context) -> u64 {
+    ctx.reader.largest_record().saturating_sub(BATCH_OVERHEAD).min(LARGEST_BATCH)
+}
+
 impl BatchChecks {
     fn new(ctx: &Context, session: &Session, request: &ProduceRequest, version: i16) -> BatchChecks {
         BatchChecks {
@@ -296,7 +302,7 @@ impl BatchChecks {
             transactional_id: request.transactional_id.as_ref().map(String::from),
             bad_acks: !(-1..=1).contains(&request.acks),
             is_by_reference: request.acks == reference::ACKS && session.replica_id().is_some(),
-            largest: ctx.reader.largest_record().saturating_sub(BATCH_OVERHEAD).min(LARGEST_BATCH),
+            largest: largest_batch(ctx),
         }
     }
 

@@ -70,7 +70,7 @@ pub(super) struct Appender<'a> {
     ctx: &'a Context,
     at: TopicPartition,
     /// The largest batch that the topic and the log accept.
-    max_bytes: usize,
+    pub(super) max_bytes: usize,
 }
 
 impl Appender<'_> {
@@ -133,7 +133,7 @@ impl Appender<'_> {
 }
 
 /// The most bytes that a record takes in a batch.
-fn size(record: &NewRecord) -> usize {
+pub(super) fn size(record: &NewRecord) -> usize {
     let pairs = record
         .headers
         .iter()

@@ -6,7 +6,7 @@ use super::space::DiskPressure;
 use super::submission::{Pending, ProduceSubmission};
 use super::tail::{inline_bytes, tail_growth};
 use super::waiting::Waiter;
-use super::{NoRoom, reach};
+use super::{Message, NoRoom, reach};
 use crate::observe::trace::Stage;
 use ottla_core::maintenance::{Conditions, Tail};
 use ottla_core::partitions::{PartitionCommand, ProduceBatch};
@@ -154,7 +154,7 @@ impl Machine {
                 Duration::from_millis(mute.0.unsigned_abs()),
             );
         }
-        let ProduceSubmission { produce, caller, unproven, traced } = *submission;
+        let ProduceSubmission { produce, caller, unproven, sequel, traced } = *submission;
         let ticket = Ticket::new(self.ticket());
         self.submit(
             now,
@@ -163,6 +163,9 @@ impl Machine {
             Pending::Produce(ticket, caller, mute, unproven),
             traced,
         );
+        if let Some(sequel) = sequel.filter(|_| !self.failed) {
+            self.handle(now, Message::Submit(sequel, None));
+        }
     }
 
     fn refuse(&mut self, now: Millis, waiter: Waiter) {

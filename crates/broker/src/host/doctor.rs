@@ -8,7 +8,7 @@ use crate::observe::log_limit::LogLimit;
 use ottla_core::Shard;
 use ottla_core::partitions::{Isolation, Source};
 use ottla_doctor::{
-    Coverage, Ending, Finding, Findings, InputPosition, Observer, Partition, Silences, TopicKey,
+    Code, Coverage, Ending, Finding, Findings, InputPosition, Observer, Partition, Silences, TopicKey,
     TransactionStory, Update,
 };
 use ottla_sync::Mutex;
@@ -78,6 +78,19 @@ impl Doctor {
             new.iter().for_each(|finding| self.announce(finding));
         }
         result
+    }
+
+    /// See [`Findings::raise`].
+    pub(crate) fn raise(&self, finding: Finding) {
+        let update = self.state.lock().findings.raise(finding);
+        if let Update::New(finding) = update {
+            self.announce(&finding);
+        }
+    }
+
+    /// See [`Findings::resolve`].
+    pub(crate) fn resolve(&self, code: Code, transactional_id: &str) {
+        self.state.lock().findings.resolve(code, transactional_id);
     }
 
     #[cold]

@@ -84,6 +84,7 @@ impl LiveAccess {
             | LogRecord::Groups(_)
             | LogRecord::Offsets(_)
             | LogRecord::Import(_)
+            | LogRecord::Outboxes(_)
             | LogRecord::ChangeNoted(_)
             | LogRecord::Quotas(_)
             | LogRecord::Nodes(_)

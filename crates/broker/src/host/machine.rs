@@ -514,6 +514,6 @@ impl Machine {
 
 /// Whether [`Host::read_catalog`] may see the effect of a record.
 fn is_of_catalog(record: &LogRecord) -> bool {
-    use LogRecord::{Groups, Offsets, Partitions, Transactions};
-    !matches!(record, Partitions(_) | Transactions(_) | Groups(_) | Offsets(_))
+    use LogRecord::{Groups, Offsets, Outboxes, Partitions, Transactions};
+    !matches!(record, Partitions(_) | Transactions(_) | Groups(_) | Offsets(_) | Outboxes(_))
 }

@@ -76,6 +76,8 @@ pub(super) struct ProduceSubmission {
     pub(super) caller: ProduceCaller,
     /// The connection's unproven duplicates, if this request's batches could be mistaken for duplicates.
     pub(super) unproven: Option<Arc<UnprovenDuplicates>>,
+    /// A command that directly follows the Produce, unless that is not admitted.
+    pub(super) sequel: Option<Box<dyn Submission>>,
     pub(super) traced: TraceNotes,
 }
 

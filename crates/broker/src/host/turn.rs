@@ -31,8 +31,8 @@ impl Machine {
         self.deliveries.take(self.linger.end_turn(self.last_turn))
     }
 
-    /// Handles queued commands and any work that is due. The caller then makes the deliveries. Returns false if the host
-    /// should stop.
+    /// Handles queued commands and any work that is due. The caller then makes the deliveries. Returns false if the
+    /// host should stop.
     pub(super) fn run_while(&mut self, now: Millis, has_time: impl Fn() -> bool) -> bool {
         self.shard.withdraw();
         self.settings.ran_at(self.shard.wall(now));

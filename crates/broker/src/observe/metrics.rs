@@ -332,6 +332,7 @@ impl Metrics {
             | LogRecord::Offsets(_)
             | LogRecord::SnapshotReached(_)
             | LogRecord::Import(_)
+            | LogRecord::Outboxes(_)
             | LogRecord::TimeMarked(_) => {}
             LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) | LogRecord::ChangeNoted(_) => {}
             LogRecord::DelegationTokens(_) | LogRecord::Nodes(_) | LogRecord::Registry(_) => {}

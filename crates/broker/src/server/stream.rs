@@ -40,7 +40,7 @@ impl StreamServer {
         &self.context
     }
 
-    /// Writes dead letters and `__consumer_offsets` until the future is dropped.
+    /// Writes dead letters, `__consumer_offsets` and outboxes until the future is dropped.
     pub fn background(&self) -> impl Future<Output = ()> + Send + 'static {
         background::run(Arc::clone(&self.context))
     }

@@ -135,13 +135,14 @@ impl ShowConfig {
                 .map(|key| row(key.name, BrokerKey { dynamic: true, ..key }, inherited(key.name)))
                 .collect()
         } else {
-            let of_listeners = config.broker.keys().filter(|name| name.starts_with("listener.name."));
-            let of_listeners = of_listeners.filter_map(|name| Some(row(name, broker_key(name)?, None)));
+            let prefixed =
+                config.broker.keys().filter(|name| broker_key(name).is_some_and(|key| key.name != *name));
+            let prefixed = prefixed.filter_map(|name| Some(row(name, broker_key(name)?, None)));
             let ignored = config.ignored.keys().filter(|name| broker_key(name).is_none());
             broker_keys()
                 .into_iter()
                 .map(|key| row(key.name, key, None))
-                .chain(of_listeners)
+                .chain(prefixed)
                 .chain([folder_row(config)])
                 .chain(FLAG_KEYS.iter().filter(|flag| flag.has_own_key()).map(|flag| flag_row(config, flag)))
                 .chain(ignored.map(|name| ignored_row(config, name)))

@@ -6,6 +6,7 @@ use super::ignored::without_effect;
 use super::kafka_keys::{UpdateMode, kafka_key, kafka_keys};
 use super::key::BrokerKey;
 use super::memory::{MEMORY_LIMIT, MIN_MEMORY_LIMIT};
+use super::outbox::{OUTBOX_KEYS, split_outbox_key};
 use super::security::{SECURITY_KEYS, without_listener};
 use super::topic_key::{NO_EFFECT, TOPIC_KEYS};
 use std::sync::LazyLock;
@@ -341,8 +342,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "ottla.cluster.level.max",
-        Kind::Int(1, 10),
-        "10",
+        Kind::Int(1, 11),
+        "11",
         "the highest cluster level that this node can join, and the level of any cluster that it creates",
     ),
     fixed(
@@ -555,7 +556,10 @@ pub fn broker_keys() -> Vec<BrokerKey> {
 
 fn all_keys() -> &'static [BrokerKey] {
     static KEYS: LazyLock<Vec<BrokerKey>> = LazyLock::new(|| {
-        let own = [BROKER_KEYS, GROUP_BROKER_KEYS, SECURITY_KEYS].into_iter().flatten().map(with_kafkas_mode);
+        let own = [BROKER_KEYS, GROUP_BROKER_KEYS, SECURITY_KEYS, OUTBOX_KEYS]
+            .into_iter()
+            .flatten()
+            .map(with_kafkas_mode);
         let of_topics = TOPIC_KEYS.iter().filter_map(of_topic_key);
         let others = kafka_keys().iter().filter(|key| !PROGRAM_KEYS.contains(&key.name)).map(without_effect);
         let mut keys: Vec<BrokerKey> = own.chain(of_topics).chain(others).collect();
@@ -579,8 +583,11 @@ fn of_topic_key(key: &super::TopicKey) -> Option<BrokerKey> {
     key.broker_key.map(|name| BrokerKey { name, kind, default, dynamic: true, has_effect, doc })
 }
 
-/// The broker key of this name, which may have the prefix of a listener.
+/// The broker key of this name, which may have the prefix of a listener or an outbox.
 pub fn find(name: &str) -> Option<BrokerKey> {
+    if let Some((_, rest)) = split_outbox_key(name) {
+        return find_plain(&format!("ottla.outbox.NAME.{rest}"));
+    }
     let Some(of_listener) = name.strip_prefix("listener.name.") else { return find_plain(name) };
     if let Some(name) = without_listener(name) {
         let key = find_plain(name)?;

@@ -19,6 +19,11 @@ pub const FINDING_CODES: &[&str] = &[
     "offset-beyond-end",
     "uncommitted-partition",
     "refused-commit",
+    "outbox-stopped",
+    "outbox-recovered",
+    "outbox-rows-deleted",
+    "outbox-unlimited-wal",
+    "outbox-ignored-change",
 ];
 
 impl Settings {

@@ -3,7 +3,7 @@
 //! The log stores the accepted *versions* of these settings: normally one, or several during a rolling change. A node
 //! may serve and lead if its settings match those stored for its version, or if its version is newer than all of them.
 
-use crate::config::{Kind, Settings, broker_key, list_items};
+use crate::config::{Kind, Settings, broker_key, list_items, split_outbox_key};
 use ottla_types::record::SharedSettings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
@@ -62,7 +62,7 @@ pub fn shared_settings(
         };
         let value = value_in(settings);
         // Keep a per-listener key even at its default, because it may override a different value set for all listeners.
-        if name == key.name && value == value_in(&defaults) {
+        if !name.starts_with("listener.name.") && value == value_in(&defaults) {
             continue;
         }
         // A URL may contain a password, and certificates are too long for a message.
@@ -80,6 +80,9 @@ pub fn shared_settings(
 
 /// Whether a key must be equal on all nodes, because it does not describe one machine.
 pub fn is_shared(name: &str) -> bool {
+    if let Some((_, rest)) = split_outbox_key(name) {
+        return !["url", "password"].contains(&rest);
+    }
     let begins_with = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
     let is_own = name.starts_with("ottla.");
     !name.ends_with(".location")

@@ -18,7 +18,8 @@ use crate::transactions::{TransactionCheck, TransactionClaim};
 use ottla_types::record::{
     CommittedOffset, OffsetsCommitted, OffsetsDeleted, OffsetsRetained, OffsetsStaged,
 };
-use ottla_types::{Millis, ProducerId, TopicId, TopicPartition};
+use ottla_types::{Millis, ProducerEpoch, ProducerId, TopicId, TopicPartition};
+use std::collections::BTreeMap;
 
 /// Results in request order.
 type Results<E> = Vec<Vec<Result<(), E>>>;
@@ -47,6 +48,33 @@ impl Offsets {
                 out.reply(ticket, reply);
             }
         }
+    }
+
+    /// Commits or stages the offsets of an outbox. No member is checked, because the database has already decided.
+    pub(crate) fn relay(
+        &self,
+        by_group: BTreeMap<String, Vec<TopicOffsets>>,
+        stager: Option<(ProducerId, ProducerEpoch)>,
+        others: &Others<'_>,
+        out: &mut Effects,
+    ) -> Result<(), NoMemory> {
+        for (group_id, topics) in by_group {
+            if others.groups.get(&group_id).is_some_and(|group| !group.has_offsets()) {
+                continue;
+            }
+            let memory =
+                OffsetMemory::new(self, others, &group_id, stager.map(|(producer_id, _)| producer_id));
+            let (_, offsets) = judge_offsets(others, topics, Ok(()), memory, out);
+            match stager {
+                _ if out.room.has_refused => return Err(NoMemory),
+                _ if offsets.is_empty() => {}
+                None => out.append(OffsetsCommitted { group_id, offsets }),
+                Some((producer_id, producer_epoch)) => {
+                    out.append(OffsetsStaged { group_id, producer_id, producer_epoch, offsets });
+                }
+            }
+        }
+        Ok(())
     }
 
     fn delete_offsets(

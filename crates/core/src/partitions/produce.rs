@@ -7,7 +7,7 @@ use crate::catalog::{Catalog, LEADER_EPOCH, Topic, TopicRef, is_internal};
 use crate::config::TopicSettings;
 use crate::effect::Effects;
 use crate::refusal::{Facts, Rejection};
-use crate::transactions::{TransactionCheck, TransactionClaim};
+use crate::transactions::{TransactionCheck, TransactionClaim, is_reserved};
 use ottla_types::record::{BatchAppended, BatchReferenced};
 use ottla_types::{BatchSummary, Millis, ProducerEpoch, ProducerId, TimestampType, TopicPartition};
 use std::cmp::Ordering;
@@ -38,6 +38,7 @@ impl Partitions {
         out: &mut Effects,
     ) -> ProduceReply {
         let Produce { transactional_id, check, is_internal, batches } = command;
+        let transactional_id = transactional_id.filter(|id| is_internal || !is_reserved(id));
         let mut entries = entries(transactional_id.is_some(), is_internal, batches, others.catalog);
         if entries.len() > 1 {
             self.prefetch(&entries);
@@ -101,7 +102,7 @@ impl Partitions {
         };
         for group in asked.chunks_mut(group_size) {
             let data: Vec<_> = group.iter().map(|(at, _)| *at).collect();
-            if let Err(error) = others.transactions.admit(now, &claim, &data, &[], admission.out) {
+            if let Err(error) = others.transactions.admit_any_id(now, &claim, &data, &[], admission.out) {
                 let refused = error.map(ProduceError::from);
                 group.iter_mut().for_each(|(_, entry)| entry.place = Err(refused));
             }

@@ -9,6 +9,7 @@ use super::Shard;
 use crate::effect::Effects;
 use crate::memory::PRODUCER_BYTES;
 use crate::partitions::Partition;
+use ottla_types::debug_check;
 use ottla_types::record::LogRecord;
 
 /// Each check walks the whole state. Spacing checks in proportion to its size keeps the cost per step constant.
@@ -27,6 +28,10 @@ impl Shard {
         self.partitions.check_state(&self.transactions);
         self.offsets.check_state(&self.transactions, &self.groups);
         self.groups.check_state();
+        for stager in self.outboxes.stagers() {
+            let is_open = self.transactions.open().any(|open| open.state().producer_id == stager);
+            debug_check!(is_open, "an outbox has staged a change outside an open transaction");
+        }
     }
 
     /// Checks the records that a step has added to `out`, from the effect with the index `first` on.

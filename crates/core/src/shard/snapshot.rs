@@ -166,6 +166,7 @@ impl Shard {
                 self.quotas.snapshot(rows);
                 self.delegation_tokens.snapshot(rows);
                 self.nodes.snapshot(rows);
+                self.outboxes.snapshot(rows);
                 self.registry.snapshot_contexts(rows);
             }
             SnapshotUnit::Topic(id) => self.catalog.snapshot_topic(*id, rows),
@@ -204,6 +205,7 @@ fn weight(row: &LogRecord) -> usize {
         // An item for each KiB, so that a piece holds about one MiB of texts.
         LogRecord::Registry(RegistryRecord::SchemaRestored(row)) => row.schema.content.text.len() >> 10,
         LogRecord::Registry(_) => 0,
+        LogRecord::Outboxes(_) => 1,
         LogRecord::Acls(AclRecord::AclsChanged(row)) => row.added.len(),
         LogRecord::Users(UserRecord::ScramChanged(row)) => row.stored.len(),
         // Partition rows are counted by `PartitionImage::weight` instead.

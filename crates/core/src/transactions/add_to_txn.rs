@@ -4,7 +4,7 @@ use super::command::{
     AddOffsetsToTxn, AddOffsetsToTxnReply, AddPartitionsToTxn, AddPartitionsToTxnReply, TransactionCheck,
     TransactionClaim, TransactionError,
 };
-use super::{PARTITION_BYTES, Transactions};
+use super::{PARTITION_BYTES, Transactions, is_reserved};
 use crate::effect::Effects;
 use crate::hash::offsets_partition;
 use crate::memory::{Growth, PRODUCER_BYTES};
@@ -46,6 +46,21 @@ impl Transactions {
     /// Lets a producer work in its transaction with these data partitions and partitions of the offsets topic; appends
     /// what must be in the log before that (T-65, T-163).
     pub(crate) fn admit(
+        &self,
+        now: Millis,
+        claim: &TransactionClaim,
+        data: &[TopicPartition],
+        offsets: &[i32],
+        out: &mut Effects,
+    ) -> Result<(), Rejection<TransactionError>> {
+        if is_reserved(&claim.transactional_id) {
+            return Err(TransactionError::UnknownProducer.into());
+        }
+        self.admit_any_id(now, claim, data, offsets, out)
+    }
+
+    /// As [`Transactions::admit`], but also for the id of an outbox.
+    pub(crate) fn admit_any_id(
         &self,
         now: Millis,
         claim: &TransactionClaim,

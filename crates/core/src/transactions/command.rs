@@ -21,7 +21,6 @@ pub enum TransactionCommand {
     EndTxn(EndTxn, Ticket<EndTxnReply>),
     /// See [`AbortTransaction`].
     AbortTransaction(AbortTransaction, Ticket<AbortTransactionReply>),
-    /// Withdraws permits before the leader stops, so that its successor need not abort anything (T-304). There is no
     /// See [`WitnessCommand`]. It has no reply.
     Witness(WitnessCommand),
 }
@@ -174,6 +173,8 @@ pub enum TransactionError {
 pub enum InitError {
     /// The transactional id is empty (T-23).
     NoId,
+    /// The transactional id belongs to an outbox.
+    Reserved,
     /// The timeout is not positive, or above the broker's bound (T-25).
     BadTimeout,
     /// The given producer id or epoch is not the current one, nor one that may retry (T-28, T-31).
@@ -211,6 +212,7 @@ words! { TransactionError:
 
 words! { InitError:
     InitError::NoId => "the transactional id is empty",
+    InitError::Reserved => "the transactional id is reserved for an outbox",
     InitError::BadTimeout => "the transaction timeout (in milliseconds) is outside the range that the broker allows",
     InitError::Fenced => "fenced",
     InitError::Concurrent => "retry to get the next epoch",

@@ -1,7 +1,7 @@
 //! The end of a transaction in one record: EndTxn, an administrator's abort, the timeout.
 
 use super::command::{AbortTransaction, AbortTransactionReply, EndError, EndTxn, EndTxnReply, NotOpen};
-use super::{MarkerContext, Transactions};
+use super::{MarkerContext, Transactions, is_reserved};
 use crate::effect::Effects;
 use crate::refusal::{Facts, Rejection};
 use ottla_types::Millis;
@@ -20,7 +20,8 @@ impl Transactions {
         if command.transactional_id.is_empty() {
             return Err(refused(EndError::NoId, Facts::None));
         }
-        let known = self.table.get(&command.transactional_id);
+        let known =
+            self.table.get(&command.transactional_id).filter(|_| !is_reserved(&command.transactional_id));
         let known = known.ok_or_else(|| refused(EndError::UnknownProducer, Facts::UnknownId))?;
         self.permits.end_inherited(known, out);
         if self.permits.may_have_lost_steps(known)

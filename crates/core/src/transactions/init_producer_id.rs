@@ -2,7 +2,7 @@
 
 use super::command::{InitError, InitProducerId, InitProducerIdReply};
 use super::transaction::{Init, Transaction};
-use super::{MarkerContext, Transactions, id_bytes};
+use super::{MarkerContext, Transactions, id_bytes, is_reserved};
 use crate::effect::Effects;
 use crate::memory::Growth;
 use crate::refusal::{Facts, Rejection};
@@ -36,6 +36,9 @@ impl Transactions {
         let given = command.given;
         if transactional_id.is_empty() {
             return Err(Rejection::by("T-23", InitError::NoId, Facts::None));
+        }
+        if is_reserved(transactional_id) {
+            return Err(InitError::Reserved.into());
         }
         if timeout.0 <= 0 || timeout > self.max_timeout {
             let facts = Facts::Bounds { given: timeout.0, least: 1, most: self.max_timeout.0 };

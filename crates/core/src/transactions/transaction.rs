@@ -339,7 +339,11 @@ impl Transaction {
     }
 
     /// Ends the transaction and bumps the epoch as in version 2, on request, fencing or timeout (T-34, T-104, T-105).
-    fn end_with_bump(&self, commit: bool, context: EndContext<impl FnOnce() -> ProducerId>) -> EndDecision {
+    pub(super) fn end_with_bump(
+        &self,
+        commit: bool,
+        context: EndContext<impl FnOnce() -> ProducerId>,
+    ) -> EndDecision {
         let mut state = self.completed(commit, context.now);
         let epoch = self.state.epoch.bumped();
         state.last_epoch = self.state.epoch;

@@ -3,6 +3,7 @@
 
 use crate::span::{FieldValue, Trace};
 use bytes::Bytes;
+use ottla_types::record::Lsn;
 use ottla_types::{
     LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId, TopicPartition,
 };
@@ -198,6 +199,7 @@ macro_rules! wrappers {
 }
 wrappers! {
     LogPosition(u64) "position" FieldValue::Number;
+    Lsn(u64) "LSN" FieldValue::Number;
     Millis(i64) "time" FieldValue::Time;
     Offset(i64) "offset" FieldValue::Number;
     ProducerEpoch(i16) "epoch" FieldValue::Number;

@@ -16,6 +16,7 @@ pub(crate) fn any_record() -> impl Strategy<Value = LogRecord> {
         transaction::tests::any_record(),
         group::tests::any_record(),
         offsets::tests::any_record(),
+        outbox::tests::any_record(),
         registry::tests::any_record(),
         restored::tests::any_record(),
     ]
@@ -55,7 +56,7 @@ proptest! {
 #[test]
 fn tags_are_distinct_and_in_order() {
     assert!(KINDS.windows(2).all(|pair| pair[0].0 < pair[1].0));
-    assert_eq!(KINDS.len(), 62);
+    assert_eq!(KINDS.len(), 64);
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! This build must answer on the data of each fixture as the version that wrote it did.
 
-use crate::compatibility::files;
 use crate::compatibility::fixture::{self, Medium, Storage};
 use crate::compatibility::program::{HISTORY, Program};
 use crate::compatibility::session::Session;
+use crate::compatibility::{files, wait_for};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -56,6 +56,20 @@ fn every_stored_folder_opens_whole_and_takes_more() {
 #[test]
 fn every_stored_bucket_opens_whole_and_takes_more() {
     fixture::names().iter().for_each(|fixture| replay(Medium::Bucket, fixture));
+}
+
+#[test]
+fn a_stored_outbox_keeps_its_position_and_its_ids() {
+    let storage = Storage::of_fixture(Medium::Folder, "level-11");
+    let server = storage.serve(&Program::of_this_build(), &[]);
+    let status = || {
+        serde_json::from_str::<Value>(&server.request("GET", "/api/v1/outboxes").1).unwrap()["outboxes"][0]
+            .clone()
+    };
+    wait_for("the relay", || status()["state"] == "unconfigured");
+    assert_eq!(status()["position"], "0/153FBB0");
+    assert_eq!(status()["can_recover"], true);
+    assert!(server.metric(r#"ottla_state_bytes{of="outboxes"}"#).unwrap() > 0.0);
 }
 
 #[test]

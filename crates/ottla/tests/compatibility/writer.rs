@@ -101,9 +101,26 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     write_section(storage, &program, second, "schemas");
     if matches!(storage, Storage::Folder(_)) {
         write_section(storage, &program, second, "deletions");
+        write_outbox(storage, &program);
     } else {
         write_permit(storage, &program, second);
     }
+}
+
+/// Only a folder has an outbox, because a cluster would refuse the nodes that lack its settings.
+fn write_outbox(storage: &Storage, program: &Program) {
+    let url = std::env::var("OUTBOX_URL").expect("CONTRIBUTING.md has the command that starts the database");
+    let server = storage.serve(
+        program,
+        &[
+            &format!("ottla.outbox.shop.url={url}"),
+            "ottla.outbox.shop.delete=true",
+            "ottla.outbox.shop.principal=User:admin",
+        ],
+    );
+    wait_for("the outbox", || {
+        server.metric(r#"ottla_outbox_state{outbox="shop",state="streaming"}"#) == Some(1.0)
+    });
 }
 
 /// A permit needs a witness, so only a bucket has one.

@@ -65,7 +65,8 @@ impl LogReader {
         self.adopted()?.sweep(segment, live, position, self.history_start(), proceed)
     }
 
-    fn sync_through(&self, position: LogPosition) -> Result<(), RunError> {
+    /// Makes the written log before `position` survive a power failure, whatever its durability. It may block.
+    pub fn sync_through(&self, position: LogPosition) -> Result<(), RunError> {
         // After a failed sync, the next one could succeed without having stored anything.
         let failed = self.core.lock().failed.clone();
         let synced = failed.map_or_else(|| self.core.store.sync(position.0), Err);

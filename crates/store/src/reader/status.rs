@@ -3,6 +3,7 @@
 use super::LogReader;
 use crate::remote::CopyBacklog;
 use crate::stats::LogStats;
+use ottla_types::LogPosition;
 use std::io;
 
 impl LogReader {
@@ -63,6 +64,12 @@ impl LogReader {
     /// The durable bytes of the log that its archive lacks; none without an archive.
     pub fn archive_lag(&self) -> Option<u64> {
         self.core.archive().map(|archive| self.core.durable().saturating_sub(archive.end()))
+    }
+
+    /// The end of the bucket's copy of a directory or of a WAL. `None` if the log has no such copy.
+    pub fn copy_end(&self) -> Option<LogPosition> {
+        let archived = self.core.archive().map(|archive| archive.end());
+        archived.or_else(|| self.core.bundler().map(|bundler| bundler.end())).map(LogPosition)
     }
 
     /// The durable log bytes that exist only in the WAL. `None` unless this node is a leader with a WAL.

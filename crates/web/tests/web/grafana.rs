@@ -51,7 +51,7 @@ fn unknown<'a>(families: &Families<'_>, query: &'a str, text: &'a str) -> Vec<&'
 
 #[tokio::test]
 async fn every_metric_and_label_of_the_dashboard_and_the_alerts_exists() {
-    let world = World::new().await;
+    let world = World::with(&[("ottla.outbox.shop.delete", "true")], false).await;
     let _producer = open_transaction(&world).await;
     world.commit("g", 0, 0).await;
     share_group(&world, "queue").await;

@@ -209,6 +209,7 @@ impl Node {
         self.health = NodeHealth::default();
         let health = self.health.clone();
         let randomness = Randomness::seeded(self.random.next());
+        let world = Arc::clone(&self.world);
         async move {
             let advertised = AdvertisedAddress { host: host_name(number), port: 9092 };
             let listener = ListenerConfig {
@@ -229,9 +230,13 @@ impl Node {
                 witness,
             };
             let membership = Membership::join(&host, &reader, options, PeerListener::InMemory(peers)).await;
-            let options = ContextOptions { randomness, ..ContextOptions::new(advertised, "bucket") };
+            let outbox_database = Some(world.outbox.database());
+            let options =
+                ContextOptions { randomness, outbox_database, ..ContextOptions::new(advertised, "bucket") };
             let context = Context::new(host, reader, options).await.ok()?;
-            network.open(number, StreamServer::of_node(context, membership.ok()?));
+            let server = StreamServer::of_node(context, membership.ok()?);
+            world.outbox.note_broker(server.context());
+            network.open(number, server);
             Some(())
         }
     }

@@ -18,6 +18,7 @@ pub(crate) const BROKER: i8 = 4;
 pub(crate) const BROKER_LOGGER: i8 = 8;
 pub(crate) const CLIENT_METRICS: i8 = 16;
 pub(crate) const GROUP: i8 = 32;
+pub(crate) const OUTBOX: i8 = ottla_outbox::status::RESOURCE_TYPE;
 
 /// Checks the name of a resource that is not a topic. The error is a text for the client.
 pub(crate) fn check_name(ctx: &Context, resource_type: i8, name: &str) -> Result<(), String> {
@@ -53,6 +54,11 @@ pub(crate) fn denied(
         GROUP => (Resource::Group(name), ErrorCode::GROUP_AUTHORIZATION_FAILED),
         BROKER | BROKER_LOGGER | CLIENT_METRICS => {
             (Resource::Cluster, ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
+        }
+        OUTBOX => {
+            let operation =
+                if operation == Operation::DescribeConfigs { Operation::Describe } else { Operation::Alter };
+            return denied(rights, operation, BROKER, name);
         }
         // The API refuses the type.
         _ => return None,

@@ -86,6 +86,7 @@ fn of_transaction(result: Result<(), Rejection<TransactionError>>) -> Said {
 
 fn init_word(error: InitError) -> &'static str {
     match error {
+        InitError::Reserved => "reserved",
         InitError::NoMemory => "memory",
         InitError::NoId => "no id",
         InitError::BadTimeout => "bad timeout",

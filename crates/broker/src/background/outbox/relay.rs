@@ -1,0 +1,66 @@
+//! What a relay keeps from one attempt to the next.
+
+use super::halt::Halt;
+use super::publisher::Publisher;
+use super::reporter::Reporter;
+use crate::outbox_database::{Connections, DatabaseError, Feed, Replication};
+use ottla_outbox::{Inspection, Origin, OutboxConfig, Table};
+use ottla_types::record::Lsn;
+use std::sync::Arc;
+use std::time::Duration;
+
+const FIRST_SLOT_PATIENCE: Duration = Duration::from_secs(2);
+const MAX_SLOT_PATIENCE: Duration = Duration::from_secs(3600);
+
+pub(super) struct Relay {
+    pub(super) config: Arc<OutboxConfig>,
+    pub(super) reporter: Reporter,
+    pub(super) publisher: Publisher,
+    /// The transaction that was refused last.
+    pub(super) refused: Option<Origin>,
+    /// The transaction that the operator has chosen to leave out. If the leader changes first, it blocks again.
+    pub(super) skipped: Option<Origin>,
+    /// How long creating a slot waits for an open transaction.
+    slot_patience: Duration,
+}
+
+impl Relay {
+    pub(super) fn new(config: OutboxConfig, reporter: Reporter, publisher: Publisher) -> Relay {
+        Relay {
+            config: Arc::new(config),
+            reporter,
+            publisher,
+            refused: None,
+            skipped: None,
+            slot_patience: FIRST_SLOT_PATIENCE,
+        }
+    }
+
+    pub(super) async fn connect(&self) -> Result<Connections, Halt> {
+        match &self.reporter.ctx.outbox_database {
+            Some(database) => Ok(database.connect(Arc::clone(&self.config)).await?),
+            None => Err(Halt::stopped("this build cannot relay an outbox: enable the feature `outbox`")),
+        }
+    }
+
+    /// The first attempt gives up soon, to name the open transactions. Later ones outlast even long transactions.
+    pub(super) async fn create_slot(
+        &mut self,
+        replication: Box<dyn Replication>,
+        table: Table,
+    ) -> Result<(Lsn, Box<dyn Feed>), Halt> {
+        let outcome = replication.create_slot(table, self.slot_patience).await;
+        self.slot_patience = match outcome {
+            Err(DatabaseError::Busy(_)) => MAX_SLOT_PATIENCE.min(4 * self.slot_patience),
+            _ => FIRST_SLOT_PATIENCE,
+        };
+        Ok(outcome?)
+    }
+
+    pub(super) async fn inspect(&self, connections: &mut Connections) -> Result<Inspection, Halt> {
+        let report = connections.control.slot().await?;
+        self.reporter.slot(&report, self.publisher.stored.as_ref().map(|state| state.position.lsn));
+        let table = connections.control.table().await?;
+        Ok(Inspection { history: connections.history.clone(), table, slot: report.slot })
+    }
+}

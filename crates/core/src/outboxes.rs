@@ -1,0 +1,166 @@
+//! The durable state of each outbox, and the commands of its relay.
+//!
+//! ```text
+//!   (unknown) ──▶ Recovering ◀── the slot is lost ── Streaming ── the database went back ──▶ Diverged
+//!                     └──── the table is published ──────▲
+//! ```
+//!
+//! An operator can move an outbox from any phase to Recovering, Streaming or Deleted. The relay decides on the phases,
+//! because only it sees the database. This module makes sure that a position commits together with its records.
+
+use crate::effect::Ticket;
+use crate::offsets::TopicOffsets;
+use bytes::Bytes;
+use ottla_types::record::{
+    LogRecord, OutboxRecord, OutboxStaged, OutboxState, OutboxUpdated, TransactionRecord,
+};
+use ottla_types::{ProducerEpoch, ProducerId, TopicPartition};
+use std::collections::{BTreeMap, VecDeque};
+
+/// The memory of an id list without its ids, in bytes. It covers the state that accompanies a staged list.
+const ID_LIST_BYTES: usize = 256;
+
+/// A command of a relay, with the ticket of its reply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OutboxCommand {
+    /// See [`ClaimOutbox`].
+    ClaimOutbox(ClaimOutbox, Ticket<OutboxReply>),
+    /// See [`AdvanceOutbox`].
+    AdvanceOutbox(AdvanceOutbox, Ticket<OutboxReply>),
+}
+
+/// Aborts the outbox's open transaction, and fences all commands that are still on their way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClaimOutbox {
+    /// The name of the outbox.
+    pub name: String,
+}
+
+/// Adds the relay's progress to its transaction, and optionally commits. It may directly follow the Produce with the
+/// transaction's batches, because it checks that they were appended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AdvanceOutbox {
+    /// The name of the outbox.
+    pub name: String,
+    /// From the previous reply.
+    pub producer: (ProducerId, ProducerEpoch),
+    /// The last sequence number that the transaction has sent to each partition.
+    pub sequences: Vec<(TopicPartition, i32)>,
+    /// Input offsets by group. Those that no group or partition can take are left out.
+    pub offsets: BTreeMap<String, Vec<TopicOffsets>>,
+    /// New id lists.
+    pub id_lists: Vec<Bytes>,
+    /// The state after the commit.
+    pub state: Box<OutboxState>,
+    /// False if the transaction stays open.
+    pub commits: bool,
+}
+
+/// The producer id and epoch for the next command.
+pub type OutboxReply = Result<(ProducerId, ProducerEpoch), OutboxError>;
+
+/// Why a command of a relay was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutboxError {
+    /// The cluster is below [`crate::nodes::OUTBOX_LEVEL`].
+    LevelTooLow,
+    /// The transaction was aborted or lacks a batch, or its transactional id has expired.
+    Interrupted,
+    /// The stored state has no room for the ids or offsets.
+    NoMemory,
+}
+
+/// The committed state of an outbox.
+#[derive(Clone, Debug, Default)]
+pub struct Outbox {
+    /// Where it stands.
+    pub state: OutboxState,
+    /// The id lists from [`OutboxState::first_id_list`] on.
+    pub id_lists: VecDeque<Bytes>,
+    /// The memory of those lists.
+    pub id_bytes: usize,
+}
+
+/// All outboxes that have ever started.
+#[derive(Debug, Default)]
+pub struct Outboxes {
+    table: BTreeMap<String, Outbox>,
+    staged: BTreeMap<ProducerId, Vec<OutboxUpdated>>,
+    bytes: usize,
+}
+
+/// The memory of an id list, in bytes.
+pub fn id_list_bytes(ids: &Bytes) -> usize {
+    ID_LIST_BYTES + ids.len()
+}
+
+impl Outboxes {
+    /// The outbox with this name.
+    pub fn get(&self, name: &str) -> Option<&Outbox> {
+        self.table.get(name)
+    }
+
+    /// All outboxes, by name.
+    pub fn iter(&self) -> impl Iterator<Item = (&String, &Outbox)> {
+        self.table.iter()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn apply(&mut self, record: &OutboxRecord) {
+        match record {
+            OutboxRecord::Updated(update) => self.update(update.clone()),
+            OutboxRecord::Staged(OutboxStaged { producer_id, update }) => {
+                self.bytes += id_list_bytes(&update.ids);
+                self.staged.entry(*producer_id).or_default().push(update.clone());
+            }
+        }
+    }
+
+    pub(crate) fn apply_transaction(&mut self, record: &TransactionRecord) {
+        let TransactionRecord::TransactionEnded(ended) = record else { return };
+        let Some(updates) = self.staged.remove(&ended.marker.producer_id) else { return };
+        for update in updates {
+            self.bytes -= id_list_bytes(&update.ids);
+            if ended.marker.commit {
+                self.update(update);
+            }
+        }
+    }
+
+    fn update(&mut self, OutboxUpdated { name, state, ids }: OutboxUpdated) {
+        let outbox = self.table.entry(name).or_default();
+        self.bytes -= outbox.id_bytes;
+        let forgotten = state.first_id_list.saturating_sub(outbox.state.first_id_list);
+        let forgotten = forgotten.min(outbox.id_lists.len() as u64) as usize;
+        outbox.id_bytes -= outbox.id_lists.drain(..forgotten).map(|ids| id_list_bytes(&ids)).sum::<usize>();
+        if !ids.is_empty() {
+            outbox.id_bytes += id_list_bytes(&ids);
+            outbox.id_lists.push_back(ids);
+        }
+        outbox.state = *state;
+        self.bytes += outbox.id_bytes;
+    }
+
+    pub(crate) fn snapshot(&self, rows: &mut Vec<LogRecord>) {
+        for (name, outbox) in &self.table {
+            for ids in std::iter::once(Bytes::new()).chain(outbox.id_lists.iter().cloned()) {
+                rows.push(
+                    OutboxUpdated { name: name.clone(), state: Box::new(outbox.state.clone()), ids }.into(),
+                );
+            }
+        }
+        for (&producer_id, updates) in &self.staged {
+            rows.extend(
+                updates.iter().cloned().map(|update| LogRecord::from(OutboxStaged { producer_id, update })),
+            );
+        }
+    }
+
+    /// The producers whose transactions have staged a change.
+    pub(crate) fn stagers(&self) -> impl Iterator<Item = ProducerId> {
+        self.staged.keys().copied()
+    }
+}

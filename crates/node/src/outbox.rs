@@ -1,0 +1,158 @@
+//! PostgreSQL as the database of outboxes: this file finds the primary, and its modules hold the SQL.
+
+mod catalog;
+mod connection;
+mod queries;
+mod replication;
+mod table_read;
+
+use connection::{Connection, text_at, value_at};
+use ottla_broker::outbox_database::{Call, Connections, Database, DatabaseError};
+use ottla_core::config::Settings;
+use ottla_outbox::{OutboxConfig, ServerHistory};
+use ottla_postgres::Address;
+use ottla_postgres::connection_string::HAS_PASSWORD;
+use ottla_postgres::session::SessionOptions;
+use std::cmp::Reverse;
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+const OLDEST_VERSION: u32 = 150_000;
+
+pub(crate) struct Postgres {
+    pub(crate) settings: Settings,
+}
+
+/// The settings contain passwords.
+impl std::fmt::Debug for Postgres {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Postgres")
+    }
+}
+
+/// A server that takes writes.
+struct Primary {
+    options: SessionOptions,
+    history: ServerHistory,
+    control: Connection,
+    replication: Connection,
+}
+
+impl Database for Postgres {
+    fn connect(&self, config: Arc<OutboxConfig>) -> Call<'_, Connections> {
+        Box::pin(async move {
+            let address = Arc::new(self.address(&config)?);
+            let Primary { options, history, control, replication } =
+                self.find_primary(&address, &config).await?;
+            let cleanup = Connection::open(&address, options, &config).await?;
+            if control.server != replication.server || control.server != cleanup.server {
+                return Err(DatabaseError::Unavailable(
+                    "the connections to PostgreSQL have reached different servers".to_owned(),
+                ));
+            }
+            Ok(Connections {
+                history,
+                replication: Box::new(replication),
+                control: Box::new(control),
+                cleanup: Box::new(cleanup),
+            })
+        })
+    }
+}
+
+impl Postgres {
+    /// The `PG…` variables and the files in the home directory are left to the WAL.
+    fn address(&self, config: &OutboxConfig) -> Result<Address, DatabaseError> {
+        let variable = |name: &str| match name {
+            "PGPASSWORD" => self.settings.value(&config.key("password")),
+            "PGAPPNAME" => Some(format!("ottla outbox {}", config.name)),
+            _ => None,
+        };
+        Address::parse(self.settings.given(&config.key("url")).unwrap_or_default().trim(), &variable).map_err(
+            |error| {
+                let text = error.to_string();
+                let why = match text.as_str() {
+                    HAS_PASSWORD => {
+                        &format!("it contains a password: move that to {}", config.key("password"))
+                    }
+                    other => other.split(", or set PG").next().unwrap_or(other),
+                };
+                DatabaseError::Setup(format!("{}: {why}", config.key("url")))
+            },
+        )
+    }
+
+    /// A former primary may still be running, so all servers are asked, and the latest timeline wins.
+    async fn find_primary(
+        &self,
+        address: &Arc<Address>,
+        config: &Arc<OutboxConfig>,
+    ) -> Result<Primary, DatabaseError> {
+        let mut probes = JoinSet::new();
+        for server in 0..address.servers.len() {
+            let options = SessionOptions {
+                server,
+                replicates: false,
+                max_message_bytes: self.settings.io.max_request_bytes,
+            };
+            probes.spawn(probe(Arc::clone(address), options, Arc::clone(config)));
+        }
+        let mut primaries = Vec::new();
+        let mut errors = Vec::new();
+        for result in probes.join_all().await {
+            match result {
+                Ok(primary) => primaries.push(primary),
+                Err(error) => errors.push(error),
+            }
+        }
+        primaries
+            .into_iter()
+            .max_by_key(|primary| (primary.history.timeline, Reverse(primary.options.server)))
+            .ok_or_else(|| {
+                // In a stable order, because the relay logs each new reason.
+                errors.sort_by_key(ToString::to_string);
+                let mistake = errors.iter().find(|error| matches!(error, DatabaseError::Setup(_))).cloned();
+                mistake.unwrap_or_else(|| {
+                    DatabaseError::Unavailable(
+                        Vec::from_iter(errors.iter().map(ToString::to_string)).join("; "),
+                    )
+                })
+            })
+    }
+}
+
+async fn probe(
+    address: Arc<Address>,
+    options: SessionOptions,
+    config: Arc<OutboxConfig>,
+) -> Result<Primary, DatabaseError> {
+    let mut control = Connection::open(&address, options, &config).await?;
+    let name = &address.servers[options.server];
+    let facts = control.one("SELECT pg_is_in_recovery(), current_setting('wal_level')").await?;
+    if text_at(&facts, 0) == "t" {
+        return Err(DatabaseError::Unavailable(format!("PostgreSQL at {name} is a standby")));
+    } else if control.server.version < OLDEST_VERSION {
+        return Err(DatabaseError::Setup(format!(
+            "PostgreSQL at {name} is too old: an outbox needs version 15 or later"
+        )));
+    } else if text_at(&facts, 1) != "logical" {
+        return Err(DatabaseError::Setup(format!(
+            "PostgreSQL at {name} needs wal_level=logical and a restart. On RDS, set rds.logical_replication=1, and on \
+             Cloud SQL, cloudsql.logical_decoding=on"
+        )));
+    }
+    let mut replication =
+        Connection::open(&address, SessionOptions { replicates: true, ..options }, &config).await?;
+    let system = replication.one("IDENTIFY_SYSTEM").await?;
+    let mut history = ServerHistory {
+        system_id: value_at(&system, 0)?,
+        timeline: value_at(&system, 1)?,
+        end: value_at(&system, 2)?,
+        ..ServerHistory::default()
+    };
+    if history.timeline > 1 {
+        let file = replication.one(&format!("TIMELINE_HISTORY {}", history.timeline)).await?;
+        history.forks = ServerHistory::parse_forks(text_at(&file, 1));
+    }
+    Ok(Primary { options, history, control, replication })
+}

@@ -1,0 +1,186 @@
+//! Checks that the table, the publication and the privileges are what an outbox needs.
+//!
+//! The queries read only the system catalogs, so no lock on the table can delay them.
+
+use super::connection::{Connection, Values, text_at, value_at};
+use ottla_broker::outbox_database::DatabaseError;
+use ottla_outbox::Table;
+use ottla_outbox::sql::{identifier, literal, table_name};
+use std::sync::Arc;
+
+/// Only this order column may be missing, because the tables of Debezium's users don't have it.
+const DEFAULT_ORDER_COLUMN: &str = "seq";
+
+/// A table, and how the publication includes it.
+struct Relation {
+    database: u32,
+    oid: u32,
+    is_partitioned: bool,
+    may_select: bool,
+    may_delete: bool,
+    has_row_security: bool,
+    /// Empty if the publication lacks the table. Otherwise it changes when the table is added again.
+    membership: String,
+    is_filtered: bool,
+}
+
+fn require(condition: bool, why: impl FnOnce() -> String) -> Result<(), DatabaseError> {
+    if condition { Ok(()) } else { Err(DatabaseError::Setup(why())) }
+}
+
+impl Connection {
+    pub(super) async fn check_table(&mut self) -> Result<Table, DatabaseError> {
+        let config = Arc::clone(&self.config);
+        let name = table_name(&config);
+        let publication = identifier(&config.publication);
+        let missing = |what: String, key| {
+            DatabaseError::Setup(format!(
+                "{what} does not exist: create it as `ottla outbox sql {}` shows, or change {}",
+                config.name,
+                config.key(key)
+            ))
+        };
+        let relation = self
+            .relation(&config.schema, &config.table)
+            .await?
+            .ok_or_else(|| missing(format!("the table {name}"), "table"))?;
+        let query = format!(
+            "SELECT oid || '/' || xmin, pubinsert, pubupdate, pubviaroot FROM pg_publication WHERE pubname = {}",
+            literal(&config.publication)
+        );
+        let options = self
+            .all(&query)
+            .await?
+            .pop()
+            .ok_or_else(|| missing(format!("the publication {publication}"), "publication"))?;
+        let offsets =
+            self.relation("ottla", "offsets").await?.filter(|offsets| !offsets.membership.is_empty());
+
+        let alter = |problem: &str, change: &str| {
+            format!("the publication {problem}: run ALTER PUBLICATION {publication} {change}")
+        };
+        require(!relation.membership.is_empty(), || alter("lacks the table", &format!("ADD TABLE {name}")))?;
+        require(!relation.is_filtered, || {
+            alter("has a row filter or a column list", &format!("DROP TABLE {name}, and add it without them"))
+        })?;
+        require(text_at(&options, 1) == "t" && (text_at(&options, 2) == "t" || offsets.is_none()), || {
+            alter("leaves out inserts or updates", "SET (publish = 'insert, update')")
+        })?;
+        require(!relation.is_partitioned || text_at(&options, 3) == "t", || {
+            alter("sends rows under the names of partitions", "SET (publish_via_partition_root = true)")
+        })?;
+        relation.check_access(&name, config.deletes)?;
+        offsets.iter().try_for_each(|offsets| offsets.check_access("ottla.offsets", false))?;
+
+        let mut table = Table {
+            database: relation.database,
+            oid: relation.oid,
+            publication: format!("{}/{}", text_at(&options, 0), relation.membership),
+            has_offsets: offsets.is_some(),
+            ..Table::default()
+        };
+        self.check_columns(&mut table).await?;
+        Ok(table)
+    }
+
+    async fn relation(&mut self, schema: &str, name: &str) -> Result<Option<Relation>, DatabaseError> {
+        let query = format!(
+            "SELECT (SELECT oid FROM pg_database WHERE datname = current_database()), c.oid, c.relkind = 'p', \
+                 has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), \
+                 has_table_privilege(c.oid, 'DELETE'), row_security_active(c.oid), \
+                 CASE WHEN p.puballtables THEN p.oid ELSE coalesce(s.oid, r.oid) END, \
+                 r.prqual IS NOT NULL OR r.prattrs IS NOT NULL, \
+                 c.relkind IN ('r', 'p') AND NOT c.relispartition AND c.relpersistence = 'p' AND NOT EXISTS ( \
+                     SELECT FROM pg_inherits JOIN pg_class child ON child.oid = inhrelid WHERE inhparent = c.oid \
+                     AND (c.relkind = 'r' OR child.relpersistence <> 'p' OR child.relkind = 'f')) \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+             LEFT JOIN pg_publication p ON p.pubname = {} \
+             LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = c.oid \
+             LEFT JOIN pg_publication_namespace s ON s.pnpubid = p.oid AND s.pnnspid = n.oid \
+             WHERE n.nspname = {} AND c.relname = {}",
+            literal(&self.config.publication),
+            literal(schema),
+            literal(name)
+        );
+        let Some(row) = self.all(&query).await?.pop() else { return Ok(None) };
+        let is_true = |index| text_at(&row, index) == "t";
+        require(is_true(8), || {
+            format!(
+                "not all rows of {} would reach the slot: use a plain or partitioned table, and no view, single \
+                 partition, unlogged table or inheritance",
+                identifier(name)
+            )
+        })?;
+        Ok(Some(Relation {
+            database: value_at(&row, 0)?,
+            oid: value_at(&row, 1)?,
+            is_partitioned: is_true(2),
+            may_select: is_true(3),
+            may_delete: is_true(4),
+            has_row_security: is_true(5),
+            membership: value_at(&row, 6)?,
+            is_filtered: is_true(7),
+        }))
+    }
+
+    async fn check_columns(&mut self, table: &mut Table) -> Result<(), DatabaseError> {
+        let query = format!(
+            "SELECT attname, attnum, attnotnull, attgenerated <> '', EXISTS ( \
+                 SELECT FROM pg_index WHERE indrelid = attrelid AND indkey[0] = attnum \
+                 AND indisunique AND indisvalid AND indpred IS NULL AND (indnkeyatts = 1 OR relkind = 'p')) \
+             FROM pg_attribute JOIN pg_class ON oid = attrelid WHERE attrelid = {} AND attnum > 0 AND NOT attisdropped",
+            table.oid
+        );
+        let columns = self.all(&query).await?;
+        let config = &self.config;
+        let find = |key: &str, name: &str| -> Result<&Values, DatabaseError> {
+            let why = || {
+                format!("the table has no column {}: add it, or change {}", identifier(name), config.key(key))
+            };
+            columns
+                .iter()
+                .find(|column| text_at(column, 0) == name)
+                .ok_or_else(|| DatabaseError::Setup(why()))
+        };
+        for (key, name) in config.columns() {
+            let column = find(key, name)?;
+            require(text_at(column, 3) == "f", || {
+                format!(
+                    "the column {} is generated, so the slot leaves it out: change {}",
+                    identifier(name),
+                    config.key(key)
+                )
+            })?;
+            table.not_null_columns.extend((text_at(column, 2) == "t").then(|| name.to_owned()));
+        }
+        let id = find("column.id", &config.id_column)?;
+        require(!config.deletes || text_at(id, 4) == "t", || {
+            format!(
+                "deleting rows needs a primary key or a unique index on the column {}",
+                identifier(&config.id_column)
+            )
+        })?;
+        table.id_column = value_at(id, 1)?;
+        table.has_order_column = match config.order_column.as_deref() {
+            Some(DEFAULT_ORDER_COLUMN) => find("column.order", DEFAULT_ORDER_COLUMN).is_ok(),
+            name => name.map(|name| find("column.order", name)).transpose()?.is_some(),
+        };
+        Ok(())
+    }
+}
+
+impl Relation {
+    fn check_access(&self, name: &str, deletes: bool) -> Result<(), DatabaseError> {
+        require(self.may_select, || {
+            format!(
+                "the relay's role cannot read {name}: grant it SELECT on the table, and USAGE on the schema"
+            )
+        })?;
+        require(self.may_delete || !deletes, || {
+            format!("the relay's role cannot delete from {name}: grant it DELETE on the table")
+        })?;
+        require(!self.has_row_security, || {
+            format!("row-level security hides rows of {name} from the relay's role: give it BYPASSRLS")
+        })
+    }
+}

@@ -1,0 +1,101 @@
+//! What `ottla outbox` and the broker say to each other inside Kafka's requests.
+//!
+//! A DescribeConfigs for [`RESOURCE_TYPE`] returns a key for each outbox, whose value is its [`Status`] as JSON. An
+//! IncrementalAlterConfigs for that type and the name of an outbox sets [`ACTION_KEY`] to an [`Action`] as JSON.
+
+use serde::{Deserialize, Serialize};
+
+/// Kafka's own resource types are powers of two.
+pub const RESOURCE_TYPE: i8 = 112;
+/// The key that carries an [`Action`].
+pub const ACTION_KEY: &str = "action";
+
+/// What a relay is doing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    /// It has not connected yet.
+    #[default]
+    Starting,
+    /// It follows the slot.
+    Streaming,
+    /// It publishes the rows in the table.
+    Recovering,
+    /// It waits for something that usually passes, such as a restart of the database.
+    Waiting,
+    /// A row is refused.
+    Blocked,
+    /// The setup is wrong, or the operator has to decide how to continue.
+    Stopped,
+    /// The operator has deleted the outbox, but its settings remain.
+    Deleted,
+    /// It has a position but no settings, so its slot retains WAL without end.
+    Unconfigured,
+}
+
+impl State {
+    /// All states with their names.
+    pub const ALL: [(State, &str); 8] = [
+        (State::Starting, "starting"),
+        (State::Streaming, "streaming"),
+        (State::Recovering, "recovering"),
+        (State::Waiting, "waiting"),
+        (State::Blocked, "blocked"),
+        (State::Stopped, "stopped"),
+        (State::Deleted, "deleted"),
+        (State::Unconfigured, "unconfigured"),
+    ];
+
+    /// As in JSON and metrics.
+    pub fn name(self) -> &'static str {
+        State::ALL[self as usize].1
+    }
+
+    /// Whether only an operator can get the relay going again.
+    pub fn needs_operator(self) -> bool {
+        matches!(self, State::Blocked | State::Stopped | State::Unconfigured)
+    }
+}
+
+/// An outbox as its leader sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Status {
+    /// The name of the outbox.
+    pub name: String,
+    /// What its relay is doing.
+    pub state: State,
+    /// Why it is not publishing, and what to do.
+    pub reason: Option<String>,
+    /// The id of the database transaction that can be skipped.
+    pub blocking_transaction: Option<u32>,
+    /// The stored position, as an LSN.
+    pub position: Option<String>,
+    /// The age of the oldest transaction that has arrived and is not published, by the database's clock and ours.
+    pub lag_ms: u64,
+    /// How far the server's WAL is ahead of what the relay has handled.
+    pub lag_bytes: Option<u64>,
+    /// The WAL that the server keeps for the slot.
+    pub retained_wal_bytes: Option<u64>,
+    /// Whether the relay would recover from a lost slot by itself.
+    pub can_recover: bool,
+    /// How often it has done so.
+    pub recoveries: u64,
+    /// The records that it has committed since this node began to lead.
+    pub records: u64,
+}
+
+/// What an operator can tell a relay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Action {
+    /// Leave out the database transaction with this id, which blocks the relay.
+    Skip(u32),
+    /// Publish all rows in the table, and continue with a new slot.
+    ResumeFromTable,
+    /// Continue wherever the slot is.
+    ResumeFromSlot,
+    /// Continue with a new slot, and leave out the rows in the table.
+    ResumeFromNow,
+    /// Drop the slot, and forget the position.
+    Delete,
+}
