@@ -105,6 +105,8 @@ pub(crate) const POOLED_P99: Figure =
     Figure::new("p99 of all rounds, ms", 2, Quantile("within_", 0.99), 1e-3);
 pub(crate) const CPU_PER_GB: Figure =
     Figure::new("broker CPU, s/GB", 2, Quotient("broker_cpu", "bytes"), 1e9);
+pub(crate) const ROWS_PER_CPU: Figure =
+    Figure::new("rows/CPU-second", 0, Quotient("records", "relay_cpu"), 1.0);
 pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.0);
 
 /// A report has the columns for which it has values.
@@ -120,6 +122,7 @@ pub(crate) const COLUMNS: &[Figure] = &[
     Figure::new("commit call, p50, ms", 2, Quantile("commit_within_", 0.5), 1e-3),
     Figure::new("commit call, p99, ms", 2, Quantile("commit_within_", 0.99), 1e-3),
     CPU_PER_GB,
+    ROWS_PER_CPU,
     Figure::new("broker CPU, us/request", 1, Quotient("broker_cpu", "requests"), 1e6),
     Figure::new("client CPU, s/GB", 2, Quotient("client_cpu", "bytes"), 1e9),
     Figure::new("broker CPU, us/transaction", 0, Quotient("broker_cpu", "transactions"), 1e6).pooled(),
@@ -156,6 +159,7 @@ pub(crate) const COLUMNS: &[Figure] = &[
     START,
     Figure::new("resident memory, MiB", 1, Number("resident"), 1.0),
     Figure::new("peak memory, MiB", 1, Number("peak"), 1.0),
+    Figure::new("broker's memory growth, MiB", 1, Number("broker_growth"), 1.0),
     Figure::new("program, MiB", 1, Number("program"), 1.0),
     Figure::new("raw scan, ms", 1, Number("scan_ms"), 1.0),
     Figure::new("start / raw scan", 2, Quotient("start", "scan_ms"), 1.0),

@@ -15,6 +15,7 @@ pub(crate) mod cluster;
 mod commit_delay;
 pub(crate) mod fleet;
 mod memory_store;
+pub(crate) mod outbox;
 pub(crate) mod pipeline;
 mod probe;
 pub(crate) mod produce;
@@ -55,6 +56,7 @@ pub(crate) fn run(
         Work::Transactions(transactions) => transaction_client.measure(transactions, broker, millis),
         Work::Start(_) => Err("a start is not measured on a broker that runs".to_owned()),
         Work::Backlog(..) | Work::CatchUp(_) => Err("a backlog has processes of its own".to_owned()),
+        Work::Outbox => Err("an outbox has a broker of its own".to_owned()),
         Work::Volume(_) => Err("a volume has a broker of its own".to_owned()),
         Work::Cluster(_) | Work::Pipeline(_) | Work::Fleet(_) | Work::Traffic(_) => {
             Err("a cluster has processes of its own".to_owned())

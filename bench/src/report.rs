@@ -1,6 +1,6 @@
 //! The report of a scenario as Markdown, written from its results.
 
-use crate::figures::{COLUMNS, MEGABYTES, P50, P99, START, TRANSACTIONS};
+use crate::figures::{COLUMNS, MEGABYTES, P50, P99, ROWS_PER_CPU, START, TRANSACTIONS};
 use crate::results::{Results, Series, Spread};
 use crate::scenario::{Case, Scenario};
 use crate::sides::Side::{self, *};
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// The first side is compared with each of the others that a case has.
 const COMPARISONS: &[(Side, &[Side])] = &[
-    (OttlaDisk, &[KafkaCache]),
+    (OttlaDisk, &[KafkaCache, Debezium]),
     (OttlaOs, &[KafkaCache]),
     (OttlaMemory, &[Kfake]),
     (OttlaBucket, &[OttlaDisk]),
@@ -83,7 +83,13 @@ fn ratios(scenario: &Scenario, results: &Results) -> String {
         for &(side, others) in COMPARISONS {
             for by in others {
                 let ratio = |figure| results.ratio(&Series::new(name, side), &Series::new(name, *by), figure);
-                let ratios = [ratio(MEGABYTES).or(ratio(TRANSACTIONS)), ratio(P50), ratio(P99), ratio(START)];
+                let ratios = [
+                    ratio(MEGABYTES).or(ratio(TRANSACTIONS)),
+                    ratio(P50),
+                    ratio(P99),
+                    ratio(START),
+                    ratio(ROWS_PER_CPU),
+                ];
                 if ratios.iter().any(Option::is_some) {
                     let head = [name.clone(), format!("{side} / {by}")];
                     rows.push(head.into_iter().chain(ratios.map(|ratio| cell(ratio, 2))).collect());
@@ -91,7 +97,7 @@ fn ratios(scenario: &Scenario, results: &Results) -> String {
             }
         }
     }
-    table(&["case", "ratio", "rate", "p50", "p99", "start"], &rows)
+    table(&["case", "ratio", "rate", "p50", "p99", "start", ROWS_PER_CPU.title], &rows)
 }
 
 fn values(scenario: &Scenario, sides: &BTreeSet<Side>, results: &Results) -> String {

@@ -56,6 +56,7 @@ impl Selection {
         for case in scenario.cases.iter().filter(|case| !case.is_warm_up()) {
             let is_named = self.case.is_empty() || self.case.iter().any(|text| case.name.contains(text));
             let mut sides = self.with_other(&case.sides);
+            sides.retain(|side| !side.is_other() || !matches!(case.work, Work::Outbox));
             sides.retain(|side| self.sides.is_empty() || self.sides.contains(side));
             if is_named && !sides.is_empty() {
                 selected.push(Case { sides, ..case.clone() });
@@ -249,6 +250,7 @@ impl<'a> Runner<'a> {
         match work {
             Work::Start(start) => self.starts.measure(start, side, other),
             Work::Pipeline(work) => self.pipelines.measure(work, side, other, millis),
+            Work::Outbox => measure::outbox::measure(side, millis),
             Work::Fleet(fleet) => measure::fleet::measure(fleet),
             Work::Traffic(traffic) => measure::fleet::traffic::measure(traffic, side),
             Work::Cluster(work) => self.clusters.measure(work, side, millis),

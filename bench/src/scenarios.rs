@@ -6,6 +6,7 @@ mod backlog;
 mod cluster;
 mod fleet;
 mod headline;
+mod outbox;
 mod pipeline;
 mod produce;
 mod start;
@@ -20,6 +21,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         produce::sustained(),
         cluster::cluster(),
         pipeline::pipeline(),
+        outbox::outbox(),
         fleet::fleet(),
         backlog::backlog(),
         volume::volume(),

@@ -42,6 +42,8 @@ pub(crate) enum Side {
     OtherWalEarly,
     /// kfake, the broker for tests of franz-go, in memory
     Kfake,
+    /// Tuned Debezium on Kafka Connect, at least once, producing to ottla-disk
+    Debezium,
 }
 
 impl Side {

@@ -29,6 +29,8 @@ pub(crate) enum Work {
     Traffic(Traffic),
     /// Clients of a broker on a throttled volume, while no other side runs.
     Volume(VolumeWork),
+    /// Rows from PostgreSQL to a consumer.
+    Outbox,
 }
 
 #[derive(Clone, Copy)]

@@ -15,7 +15,7 @@ const SETTINGS = [
 ];
 const broker = await startBroker(...SETTINGS.flatMap((setting) => ["--set", setting]));
 const NO_SCRIPT = { javaScriptEnabled: false };
-const PAGES = ["/users", "/acls", "/quotas", "/group-configs", "/group/config?id=workers", "/connections", "/nodes", "/log-levels"];
+const PAGES = ["/users", "/acls", "/quotas", "/group-configs", "/group/config?id=workers", "/connections", "/nodes", "/outboxes", "/log-levels"];
 const FORMS = [
   "/actions/add-user", "/actions/change-password?user=auditor", "/actions/add-acl", "/actions/set-quota",
   "/actions/configure-group?group=workers&key=share.isolation.level", "/actions/set-log-level?logger=root",

@@ -14,7 +14,7 @@ use std::time::Instant;
 /// A check, which gets the program and its own name.
 type Case = fn(&Program, &str) -> Result<String, String>;
 
-static CASES: [(&str, Case); 12] = [
+static CASES: [(&str, Case); 13] = [
     ("dashboard", dashboard::agrees_on_one_node_and_three),
     ("rolling-restart", alerts::rolling_restart),
     ("healthy-archive", alerts::healthy_archive),
@@ -25,6 +25,7 @@ static CASES: [(&str, Case); 12] = [
     ("bucket-away-with-wal", alerts::bucket_away_with_wal),
     ("archive-away", alerts::archive_away),
     ("stalled-maintenance", alerts::stalled_maintenance),
+    ("outbox-stopped", alerts::outbox_stopped),
     ("limits", alerts::limits),
     ("full-disk", alerts::full_disk),
 ];

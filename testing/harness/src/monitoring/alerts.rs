@@ -167,3 +167,11 @@ fn fill_disk(node: &Node) -> Result<(), String> {
         _ => Ok(()),
     }
 }
+
+/// The outbox has no URL.
+pub(super) fn outbox_stopped(program: &Program, name: &str) -> Result<String, String> {
+    let mut deployment = Deployment::with_archive(program, name)?;
+    deployment.cluster.nodes[0].set([("ottla.outbox.shop.delete", true)]);
+    let prometheus = deployment.start()?;
+    expect(&deployment, &prometheus, &["OttlaOutboxStopped"])
+}

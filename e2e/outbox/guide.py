@@ -1,0 +1,36 @@
+"""Runs the commands of docs/guide/outbox.md, and then the example service."""
+
+import os
+import re
+import subprocess
+import sys
+
+from postgres import BIN, PASSWORD
+from processes import PATIENCE, ROOT, kill, wait_until
+from world import INSERT, OTTLA, TOPIC
+
+
+def first_record_and_example(world):
+    node = world.nodes[0]
+    world.db.sql("DROP ROLE ottla")
+    environment = {"PATH": f"{os.path.dirname(OTTLA)}:{BIN}:{os.defpath}", "PGHOST": "127.0.0.1", "PGPORT": str(world.db.port)}
+    environment |= {"PGUSER": "postgres", "PGDATABASE": "postgres", "PGPASSWORD": PASSWORD, "RELAY_PASSWORD": PASSWORD}
+    printed = ""
+    for block in re.findall("```sh\n(.*?)\n```", (ROOT / "docs/guide/outbox.md").read_text(), re.DOTALL):
+        # Only the addresses differ from the page.
+        if block.startswith("ottla serve"):
+            block = block.replace("postgres://ottla@localhost/shop", world.db.url("ottla"))
+            addresses = f"--listen=127.0.0.1:{node.port} --http=127.0.0.1:{node.http_port} --registry=off"
+            node.process = world.spawn("broker-guide", ["bash", "-c", f"exec {block} {addresses}"], env=environment, cwd=world.folder)
+            world.await_state("streaming")
+        else:
+            block = re.sub("^(ottla \\w+)", f"\\1 -b {world.bootstrap}", block, flags=re.MULTILINE)
+            printed += subprocess.check_output(["bash", "-eo", "pipefail", "-c", block], env=environment, text=True, timeout=PATIENCE)
+    assert '{"total": 25}' in printed and "streaming" in printed, printed
+
+    command = [sys.executable, ROOT / "examples/outbox/billing.py", world.bootstrap, world.db.url()]
+    service = world.spawn("billing", command, env=environment)
+    world.db.sql(f"""{INSERT} VALUES ('order', 'alice', '{{"total": 5}}')""")
+    world.expect([{"amount": 25, "balance": 25}, {"amount": 5, "balance": 30}], "outbox.event.invoice")
+    wait_until(lambda: world.committed("billing", TOPIC) == world.records(2)[-1].offset() + 1, "the offset is committed")
+    kill(service)
