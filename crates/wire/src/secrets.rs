@@ -87,7 +87,10 @@ fn is_sensitive(setting: &str) -> bool {
     const PARTS: [&str; 6] = ["password", "passphrase", "secret", "credential", "jaas", "keystore.key"];
     const ENDINGS: [&str; 5] = [".key", ".token", ".user.info", ".certificate.chain", ".certificates"];
     let name = setting.trim().to_ascii_lowercase().replace(['_', '-'], ".");
-    PARTS.iter().any(|part| name.contains(part)) || ENDINGS.iter().any(|ending| name.ends_with(ending))
+    let is_database_url = name.contains("ottla.outbox.") && name.ends_with(".url");
+    is_database_url
+        || PARTS.iter().any(|part| name.contains(part))
+        || ENDINGS.iter().any(|ending| name.ends_with(ending))
 }
 
 /// The position of a node's content in the frame, without its length. Null has only a length.

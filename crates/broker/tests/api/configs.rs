@@ -89,7 +89,8 @@ pub(crate) async fn set_topic_named(peer: &mut Peer, name: &str, key: &str, valu
 }
 
 /// Keys that hold secrets and whose names do not say so.
-const SECRET: [&str; 8] = [
+const SECRET: [&str; 9] = [
+    "ottla.outbox.NAME.url",
     "delegation.token.secret.key",
     "password.encoder.secret",
     "sasl.jaas.config",
