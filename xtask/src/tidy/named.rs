@@ -7,6 +7,8 @@ use std::path::Path;
 /// A name in backquotes of so many words is that of a test; settings and fields have fewer. Metrics have more, but
 /// begin with a product's name.
 const WORDS: usize = 5;
+/// Settings of other programs that have as many.
+const LONG_SETTINGS: [&str; 1] = ["max_slot_wal_keep_size"];
 
 pub(super) fn check(root: &Path, files: &[String]) -> Result<Vec<Finding>, String> {
     let read = |file: &String| std::fs::read_to_string(root.join(file)).map_err(|e| format!("{file}: {e}"));
@@ -46,6 +48,7 @@ fn named(line: &str) -> impl Iterator<Item = &str> {
         of_words
             && !word.starts_with("ottla_")
             && !word.starts_with("kafka_")
+            && !LONG_SETTINGS.contains(word)
             && word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
     };
     line.split('`').skip(1).step_by(2).filter(is_name)
