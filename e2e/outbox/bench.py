@@ -1,6 +1,7 @@
 """One measurement of `cargo xtask bench outbox`, for the side `ottla` or `debezium`. It prints NAME=NUMBER pairs."""
 
 import contextlib
+import os
 import signal
 import sys
 import time
@@ -76,6 +77,10 @@ def main(side, seconds):
         cpu = sum(map(cpu_seconds, processes))
         sample = {"records": ROWS, "bytes": 500 * ROWS, "requests": ROWS // 10, "seconds": drain(world, processes[-1], consumer, ROWS)}
         sample["relay_cpu"] = sum(map(cpu_seconds, processes)) - cpu
+        # Otherwise the backlog's dirty pages and dead rows would compete with the broker's syncs.
+        world.db.sql("VACUUM")
+        world.db.sql("CHECKPOINT")
+        os.sync()
         micros = latencies(world, consumer, max(1, int(100 * float(seconds))))
         sample |= {"p50": micros[len(micros) // 2], "p99": micros[len(micros) * 99 // 100]}
         sample |= {"peak": sum(map(memory_mib, processes)), "broker_growth": memory_mib(processes[0]) - idle}
