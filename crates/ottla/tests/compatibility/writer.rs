@@ -109,7 +109,9 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
 
 /// Only a folder has an outbox, because a cluster would refuse the nodes that lack its settings.
 fn write_outbox(storage: &Storage, program: &Program) {
-    let url = std::env::var("OUTBOX_URL").expect("CONTRIBUTING.md has the command that starts the database");
+    let Ok(url) = std::env::var("OUTBOX_URL") else {
+        panic!("CONTRIBUTING.md has the command that starts the database")
+    };
     let server = storage.serve(
         program,
         &[
