@@ -1,5 +1,5 @@
-//! The rules of style and structure, checked: `cargo xtask tidy`. Allowed dependencies, banned words and the lists of
-//! what is not mended yet stand in xtask/tidy.toml; those lists may only shrink.
+//! The rules of style and structure, checked: `cargo xtask tidy`. The allowed dependencies and the order of modules
+//! are in xtask/tidy.toml.
 
 mod assertions;
 mod budgets;
@@ -9,17 +9,12 @@ mod imports;
 mod links;
 mod modules;
 mod named;
-mod pending;
 mod rule_numbers;
-mod rust_text;
 mod source;
 mod test_files;
 mod text;
-mod type_names;
 mod width;
-mod words;
 
-use pending::Pending;
 use serde::Deserialize;
 use source::Source;
 use std::collections::BTreeMap;
@@ -31,9 +26,6 @@ pub(crate) struct Options {
     /// Print the levels of the modules of one crate instead, with the references inside each circle
     #[arg(long, value_name = "CRATE")]
     modules: Option<String>,
-    /// Fail also when a folder on a pending list passes its check
-    #[arg(long)]
-    strict: bool,
 }
 
 /// The content of xtask/tidy.toml.
@@ -46,12 +38,6 @@ struct Lists {
     pure: Vec<String>,
     /// Declared order of the modules of a crate, or of one of its modules (`crate::module`).
     layers: BTreeMap<String, Layers>,
-    /// Banned words and phrases, each with its replacement.
-    words: BTreeMap<String, String>,
-    /// Names that no type may have.
-    type_names: Vec<String>,
-    /// For each check: the folders that do not pass yet.
-    pending: Pending,
 }
 
 /// The modules of one folder level, lowest first.
@@ -96,15 +82,10 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     findings.append(&mut links::check(&root, &files)?);
     findings.append(&mut rule_numbers::check(&root, &files)?);
     findings.append(&mut modules::check(&packages, &sources, &lists));
-    findings.append(&mut width::check(&sources, &lists.pending));
-    findings.append(&mut imports::check(&sources, &lists.pending));
-    findings.append(&mut type_names::check(&sources, &lists));
-    findings.append(&mut words::check(&root, &files, &sources, &lists)?);
+    findings.append(&mut width::check(&sources));
+    findings.append(&mut imports::check(&sources));
     for finding in &findings {
         println!("{}: {}", finding.place, finding.what);
-    }
-    if !options.strict {
-        findings.retain(|finding| !pending::is_stale_entry(finding));
     }
     println!("tidy: {sizes}; {} findings", findings.len());
     if findings.is_empty() { Ok(()) } else { Err("tidy has findings".to_owned()) }

@@ -1,22 +1,19 @@
 //! Imports stand in one block, which rustfmt sorts; a module stands in `name.rs`, not in `name/mod.rs`.
 
-use super::pending::{Pending, settle};
 use super::{Finding, Source};
 use syn::spanned::Spanned;
 
-pub(super) fn check(sources: &[Source], pending: &Pending) -> Vec<Finding> {
+pub(super) fn check(sources: &[Source]) -> Vec<Finding> {
     let blocks = sources.iter().filter_map(|source| {
         let line = second_block(&source.tree)?;
         let what = "a second block of imports: join it with the first, without a blank line, and run rustfmt";
-        Some((source.unit(), Finding { place: format!("{}:{line}", source.file), what: what.to_owned() }))
+        Some(Finding { place: format!("{}:{line}", source.file), what: what.to_owned() })
     });
-    let mut findings = settle("import_blocks", &pending.import_blocks, blocks.collect());
     let mod_files = sources.iter().filter(|source| is_mod_file(&source.file)).map(|source| {
         let what = "a module stands in NAME.rs beside the folder NAME, not in mod.rs".to_owned();
-        (source.unit(), Finding { place: source.file.clone(), what })
+        Finding { place: source.file.clone(), what }
     });
-    findings.append(&mut settle("mod_files", &pending.mod_files, mod_files.collect()));
-    findings
+    blocks.chain(mod_files).collect()
 }
 
 /// A `mod.rs` below tests/ is Cargo's way to share code between test programs.

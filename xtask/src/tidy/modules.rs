@@ -7,7 +7,6 @@ mod references;
 mod tree;
 
 use super::dependencies::Package;
-use super::pending::settle;
 use super::{Finding, Lists, Source};
 use graph::{Graph, Reference};
 use std::collections::BTreeMap;
@@ -19,7 +18,6 @@ type ModulePath = Vec<String>;
 
 /// Finds circles and references against a declared order in every crate.
 pub(super) fn check(packages: &[Package], sources: &[Source], lists: &Lists) -> Vec<Finding> {
-    let mut circles = Vec::new();
     let mut findings = Vec::new();
     let mut levels = Vec::new();
     for package in packages {
@@ -27,7 +25,7 @@ pub(super) fn check(packages: &[Package], sources: &[Source], lists: &Lists) -> 
             let level = std::iter::once(&package.name).chain(&parent).cloned().collect::<Vec<_>>().join("::");
             for circle in graph.circles() {
                 let what = format!("modules refer to each other in a circle: {}", cycle_text(&circle));
-                circles.push((package.folder.clone(), Finding { place: format!("crate {level}"), what }));
+                findings.push(Finding { place: format!("crate {level}"), what });
             }
             if let Some(layers) = lists.layers.get(&level) {
                 let place = format!("layers.{level}");
@@ -41,7 +39,6 @@ pub(super) fn check(packages: &[Package], sources: &[Source], lists: &Lists) -> 
         let what = "is no module with children".to_owned();
         findings.push(Finding { place: format!("layers.{level}"), what });
     }
-    findings.extend(settle("circles", &lists.pending.circles, circles));
     findings
 }
 

@@ -23,24 +23,6 @@ impl Source {
     pub(super) fn is_test(&self) -> bool {
         self.file.contains("/tests/") || self.file.ends_with("/tests.rs")
     }
-
-    /// The folder that stands for the file in a list of pending folders.
-    pub(super) fn unit(&self) -> String {
-        unit(&self.file)
-    }
-}
-
-/// The folder that stands for a file in a list of pending folders: `crates/NAME`, another top folder, or `.`.
-pub(super) fn unit(file: &str) -> String {
-    let mut parts = file.split('/');
-    let first = parts.next();
-    let second = parts.next();
-    let third = parts.next();
-    match (first, second, third) {
-        (Some("crates"), Some(name), Some(_)) => format!("crates/{name}"),
-        (Some(folder), Some(_), _) => folder.to_owned(),
-        _ => ".".to_owned(),
-    }
 }
 
 /// Reads and parses the Rust files of the product and its tools. Clients of the end-to-end tests are not measured.
@@ -76,18 +58,5 @@ fn attributes(item: &syn::Item) -> &[syn::Attribute] {
         syn::Item::Type(item) => &item.attrs,
         syn::Item::Use(item) => &item.attrs,
         _ => &[],
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_unit_is_a_crate_or_a_top_folder() {
-        assert_eq!(unit("crates/core/src/lib.rs"), "crates/core");
-        assert_eq!(unit("docs/guide/start.md"), "docs");
-        assert_eq!(unit("README.md"), ".");
-        assert_eq!(unit("crates/pure-clippy.toml"), "crates");
     }
 }

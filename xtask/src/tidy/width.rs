@@ -1,18 +1,17 @@
 //! The width of comments. rustfmt holds code to 110 columns; comments may have 120.
 
-use super::pending::{Pending, settle};
 use super::{Finding, Source};
 
 const COLUMNS: usize = 120;
 
-pub(super) fn check(sources: &[Source], pending: &Pending) -> Vec<Finding> {
+pub(super) fn check(sources: &[Source]) -> Vec<Finding> {
     let findings = sources.iter().flat_map(|source| {
         too_wide(&source.text).map(|(line, columns)| {
             let what = format!("a comment of {columns} columns; {COLUMNS} are the limit");
-            (source.unit(), Finding { place: format!("{}:{line}", source.file), what })
+            Finding { place: format!("{}:{line}", source.file), what }
         })
     });
-    settle("comment_width", &pending.comment_width, findings.collect())
+    findings.collect()
 }
 
 /// Number and columns of each comment line that is too wide. A line with an address may be.
