@@ -3,6 +3,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends musl-tools pyth
     && rustup target add "$(uname -m)-unknown-linux-musl"
 WORKDIR /ottla-source
 COPY . .
+# The build context has no .git, so pass `--build-arg OTTLA_BUILD_COMMIT=$(git rev-parse --short=8 HEAD)`.
+ARG OTTLA_BUILD_COMMIT
 # The other two folders are where compose files of Apache Kafka put KAFKA_LOG_DIRS.
 # Group 0 may write to them, because `docker run --user` and OpenShift give every user that group.
 RUN packaging/static && mkdir /image && cd /image && mkdir -p -m 775 var/lib/ottla var/lib/kafka/data tmp

@@ -2,7 +2,9 @@
 # The schema registry is at http://ottla:8081 and http://localhost:8081.
 services:
   ottla:
-    build: .
+    build:
+      context: .
+      args: [OTTLA_BUILD_COMMIT]
     image: ottla
     pull_policy: build
     ports:

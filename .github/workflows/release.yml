@@ -36,7 +36,7 @@ jobs:
           python -m pytest integrations/python
       - name: Build and test the image
         run: |
-          docker compose up --wait
+          OTTLA_BUILD_COMMIT=$(git rev-parse --short=8 HEAD) docker compose up --wait
           target/dist/ottla demo
           docker compose down --volumes
           docker tag ottla "ottla:${GITHUB_REF_NAME#v}"

@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla.examples</groupId>
   <artifactId>billing</artifactId>
-  <version>0.1.0</version>
+  <version>0.1.1</version>
   <properties>
     <maven.compiler.source>17</maven.compiler.source>
     <maven.compiler.target>17</maven.compiler.target>

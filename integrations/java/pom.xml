@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla</groupId>
   <artifactId>ottla-junit</artifactId>
-  <version>0.1.0</version>
+  <version>0.1.1</version>
   <description>Ottla in tests: a JUnit 5 extension, and a class for Testcontainers</description>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>

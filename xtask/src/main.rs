@@ -1,20 +1,38 @@
 //! The chores of the repository, one file each: run as `cargo xtask NAME`.
 //! It must not know how the broker works inside. The test drivers are in testing/harness, the benchmarks in bench.
 
-use clap::Parser;
+use clap::{CommandFactory, FromArgMatches, Parser};
+use grouped_help::{Group, group_subcommands};
 use ottla_harness::process;
 use std::process::ExitCode;
 
 mod apis;
+#[path = "../../crates/cli/src/commands/grouped_help.rs"]
+mod grouped_help;
 mod public_items;
 mod rules;
 mod schemas;
 mod tidy;
 
+/// The commands by task, as the help lists them.
+const GROUPS: &[Group] = &[
+    ("Check the repository", &["tidy", "public-items", "schemas", "apis", "rules"]),
+    (
+        "Compare with Apache Kafka",
+        &["conformance", "settings", "logins", "tls", "compaction", "tools", "import"],
+    ),
+    ("Run stock clients", &["e2e", "client-faults", "registry", "frameworks"]),
+    ("Verify exactly-once processing", &["sim", "eos", "streams", "early-acks", "recoveries", "torn"]),
+    ("Inject failures", &["faults", "failover", "rolling", "network", "takeovers", "wal"]),
+    ("Check what operators see", &["pages", "monitoring", "false-alarms"]),
+    ("Measure", &["bench", "count", "soak"]),
+    ("Utilities", &["kafka", "launch", "install"]),
+];
+
 /// `cargo xtask`: the chores of the repository.
 #[derive(Parser)]
 enum Chore {
-    /// Check style, dependencies between crates and between modules, and banned words.
+    /// Check style, links, and the dependencies between crates and between modules.
     Tidy(tidy::Options),
     /// Import or check the facts of Kafka's messages.
     #[command(subcommand)]
@@ -34,7 +52,9 @@ enum Chore {
 }
 
 fn main() -> ExitCode {
-    let outcome = match Chore::parse() {
+    let matches = group_subcommands(Chore::command(), GROUPS).get_matches();
+    let chore = Chore::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let outcome = match chore {
         Chore::Tidy(options) => tidy::run(&options),
         Chore::Schemas(what) => schemas::run(&what),
         Chore::Apis(options) => apis::run(&options),

@@ -1,5 +1,6 @@
 //! The table of all commands, and how one of them is run.
 
+mod grouped_help;
 mod manual;
 
 use crate::admin::{acl, cluster, doctor, group, health, outbox, quota, schema, top, topic, txn, user};
@@ -13,16 +14,35 @@ use crate::storage::{backup, bucket, cost, history, log, restore, wal};
 use crate::{demo, import, serve};
 use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use grouped_help::{Group, group_subcommands};
+use ottla_web::build_info;
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::sync::LazyLock;
 use std::time::Instant;
+
+static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
+    format!("{} (protocol of Apache Kafka 4.4), commit {}", env!("CARGO_PKG_VERSION"), build_info::commit())
+});
+
+/// The commands by task, as the help lists them.
+const GROUPS: &[Group] = &[
+    ("Run a broker", &["serve", "config", "demo"]),
+    ("Work with topics and records", &["topic", "produce", "consume", "redrive", "schema"]),
+    ("Look after applications", &["group", "txn", "outbox", "doctor"]),
+    ("Operate a cluster", &["cluster", "top", "health", "bucket", "wal", "cost"]),
+    ("Control access", &["user", "acl", "quota"]),
+    ("Migrate, back up and recover", &["import", "backup", "restore", "history", "log"]),
+    ("Inspect the protocol", &["explain", "decode", "encode", "tap", "apis", "errors", "site"]),
+    ("Get help", &["completions", "man"]),
+];
 
 /// The whole command line. Without a command it serves.
 #[derive(Parser)]
 #[command(
     name = "ottla",
     version,
-    long_version = concat!(env!("CARGO_PKG_VERSION"), " (protocol of Apache Kafka 4.4)"),
+    long_version = LONG_VERSION.as_str(),
     about = "A Kafka-compatible event broker: embed one in a test, or run the binary",
     max_term_width = 110
 )]
@@ -102,14 +122,20 @@ fn refuse_urls(command: clap::Command) -> clap::Command {
 }
 
 /// Parses the command line. Exits the process on a usage error or a request for help.
-fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Arguments {
-    let mut matches = refuse_urls(Arguments::command()).get_matches_from(words);
+fn parse(words: impl IntoIterator<Item = impl Into<OsString>>) -> Arguments {
+    let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
+    let program = || refuse_urls(Arguments::command());
+    // Laying out the help would delay every start, so only a command line that fails or asks for help pays for it.
+    let mut matches = program()
+        .try_get_matches_from(&words)
+        .unwrap_or_else(|_| group_subcommands(program(), GROUPS).get_matches_from(&words));
     Arguments::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.exit())
 }
 
-/// Runs the command in the arguments of this process, and returns its exit status.
-pub fn main() -> ExitCode {
+/// Runs the command in the arguments of this process, and returns its exit status. `commit` identifies the build.
+pub fn main(commit: &'static str) -> ExitCode {
     let started = Instant::now();
+    build_info::set_commit(commit);
     match parse(std::env::args_os()).command {
         Some(AnyCommand::Serve(args)) => serve::run(&args, started),
         Some(AnyCommand::Cluster(command)) => run(command),

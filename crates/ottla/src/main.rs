@@ -6,5 +6,5 @@
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    ottla_cli::main()
+    ottla_cli::main(env!("OTTLA_COMMIT"))
 }

@@ -12,6 +12,7 @@ mod faults;
 mod http;
 mod log;
 mod operating;
+mod program;
 mod protocol;
 mod registry;
 mod retries;

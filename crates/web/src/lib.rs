@@ -13,6 +13,7 @@ mod actions;
 mod admin;
 mod app;
 mod authentication;
+pub mod build_info;
 mod chart;
 mod cookie;
 mod decoder;

@@ -90,6 +90,7 @@ async fn announce(broker: &Broker, started: Instant) {
     tracing::info!(
         target: LOG_TARGET,
         version = env!("CARGO_PKG_VERSION"),
+        commit = ottla_web::build_info::commit(),
         %address,
         storage = broker.describe(),
         "started"

@@ -1,7 +1,7 @@
 //! Figures of the process: requests, connections, memory, the log.
 
 use super::{Labels, MetricsEncoder};
-use crate::App;
+use crate::{App, build_info};
 use ottla_broker::host::RoleEnd;
 use ottla_broker::{ApiMetrics, Metrics};
 use ottla_wire::ApiKey;
@@ -11,8 +11,8 @@ use std::time::SystemTime;
 const NANOS: f64 = 1e9;
 
 pub(super) fn process(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
-    let version = vec![("version", env!("CARGO_PKG_VERSION").into())];
-    encoder.gauges("ottla_build_info", "The running Ottla version", [(version, 1_u32)])?;
+    let build = vec![("version", env!("CARGO_PKG_VERSION").into()), ("commit", build_info::commit().into())];
+    encoder.gauges("ottla_build_info", "The running Ottla version and its commit", [(build, 1_u32)])?;
     let up = app.started.elapsed();
     let started =
         SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().saturating_sub(up);
