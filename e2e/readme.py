@@ -1,4 +1,6 @@
-"""Runs the blocks of README.md in their order and as printed, in an empty folder. It needs the ports 9092 and 9080.
+"""Runs the blocks of README.md and of the client examples in their order and as printed, in an empty folder.
+
+It needs the ports 9092 and 9080.
 
 The output of a command must equal the printed one, in which `…` stands for any text. A client's block gets its imports,
 and the libraries of `cargo xtask e2e`, which target/debug/xtask installs. The Rust block must be a part of a test in
@@ -32,22 +34,31 @@ PROGRAMS = {
 }
 
 
-def run_command(command, expected, cleanup):
+def start_broker(cleanup):
+    """Runs the README's command in the repository, but keeps the data out of it."""
+    command = re.search(r"^    (cargo run .*)", (ROOT / "README.md").read_text(), re.M)[1]
     print("$", command, flush=True)
-    if command.endswith(" &"):
-        process = cleanup.enter_context(subprocess.Popen(command[:-2].split(), stdout=subprocess.PIPE, text=True))
-        cleanup.callback(process.terminate)
-        output = process.stdout.readline()
-    else:
-        output = subprocess.check_output(command, shell=True, text=True, cwd=ROOT if command.startswith("cargo") else None)
+    environment = os.environ | {"OTTLA_DATA": str(Path.cwd() / "ottla-data")}
+    process = cleanup.enter_context(subprocess.Popen(command.split(), cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True))
+    cleanup.callback(process.terminate)
+    banner = process.stdout.readline()
+    assert banner.startswith("Ottla serves on 127.0.0.1:9092, pages at http://127.0.0.1:9080,"), banner
+
+
+def run_command(command, expected):
+    print("$", command, flush=True)
+    if command.startswith("export PATH="):
+        os.environ["PATH"] = subprocess.check_output(f'{command}; printf %s "$PATH"', shell=True, text=True, cwd=ROOT)
+        return
+    output = subprocess.check_output(command, shell=True, text=True)
     pattern = ".*".join(map(re.escape, expected.split("…")))
-    assert re.fullmatch(pattern, output, re.S), f"README.md has\n{expected}but the output is\n{output}"
+    assert re.fullmatch(pattern, output, re.S), f"the page has\n{expected}but the output is\n{output}"
 
 
-def run_block(language, block, cleanup):
+def run_block(language, block):
     if language == "console":
         for step in re.split(r"^\$ ", block, flags=re.M)[1:]:
-            run_command(*step.split("\n", 1), cleanup)
+            run_command(*step.split("\n", 1))
     elif language == "rust":
         assert textwrap.indent(block, "    ") in (ROOT / "integrations/rust/tests/rdkafka.rs").read_text(), block
     else:
@@ -59,9 +70,11 @@ def run_block(language, block, cleanup):
 subprocess.run([ROOT / "target/debug/xtask", "install", "confluent-kafka", "java", "kafkajs", "franz-go", "kcat"], check=True)
 with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
     os.chdir(folder)
-    os.environ.update(ROOT=str(ROOT), CARGO_INSTALL_ROOT=folder, PATH=f"{folder}/bin:{os.environ['PATH']}")
-    blocks = re.findall(r"^```(\w*)\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)
-    assert blocks
-    for found in blocks:
-        run_block(*found, stack)
-    print(f"{len(blocks)} blocks of README.md work as printed")
+    os.environ.update(ROOT=str(ROOT))
+    start_broker(stack)
+    for page in ["README.md", "docs/guide/client-examples.md"]:
+        blocks = re.findall(r"^```(\w*)\n(.*?)^```", (ROOT / page).read_text(), re.M | re.S)
+        assert blocks
+        for found in blocks:
+            run_block(*found)
+        print(f"{len(blocks)} blocks of {page} work as printed")

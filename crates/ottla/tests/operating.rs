@@ -328,3 +328,16 @@ async fn a_backup_under_load_restores_whole_transactions_and_all_that_were_ackno
         restored == [&original[..transactions], &original[original.len() / 2..][..transactions]].concat()
     );
 }
+
+#[test]
+fn the_guide_explains_every_alert() {
+    let rules = include_str!("../../../integrations/grafana/alerts.yml");
+    let page = include_str!("../../../docs/guide/alerts.md");
+    let mut shipped: Vec<_> =
+        rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
+    let mut explained: Vec<_> = page.split('`').filter(|code| code.starts_with("Ottla")).collect();
+    shipped.sort_unstable();
+    explained.sort_unstable();
+    assert!(!shipped.is_empty());
+    assert_eq!(explained, shipped);
+}

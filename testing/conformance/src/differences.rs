@@ -1,4 +1,4 @@
-//! The list of intended differences: read, matched, and written as a page.
+//! The list of intended differences: read, matched, and written as pages.
 
 use crate::compare::Unlike;
 use crate::player::Exchange;
@@ -97,12 +97,32 @@ impl Differences {
         self.list.iter().flat_map(|one| &one.places).map(|spot| spot.used.get()).sum()
     }
 
-    /// The page, in Markdown.
-    pub fn page(&self) -> String {
+    /// The generated pages: the path of each in the repository, and its Markdown.
+    pub fn pages(&self) -> [(&'static str, String); 2] {
+        [
+            ("docs/guide/differences.md", self.guide_page()),
+            ("docs/evidence/conformance.md", self.fields_page()),
+        ]
+    }
+
+    fn guide_page(&self) -> String {
         let mut out = format!("# Differences from Apache Kafka 4.4.0\n\n{}\n", self.opening.trim());
         for one in &self.list {
             // Writing to a String cannot fail.
-            let _ = write!(out, "\n## {}\n\n{}\n\n", one.what, one.why.trim());
+            let _ = write!(out, "\n## {}\n\n{}\n", one.what, one.why.trim());
+        }
+        out
+    }
+
+    fn fields_page(&self) -> String {
+        let mut out = String::from(
+            "# Response fields that differ from Apache Kafka 4.4.0\n\n\
+             `cargo xtask conformance --page` writes this page. The conformance suite allows only these fields to \
+             differ on a single broker.\n\
+             [differences.md](../guide/differences.md) gives the reasons, under the same headings.\n",
+        );
+        for one in &self.list {
+            let _ = write!(out, "\n## {}\n\n", one.what);
             // Places that differ only in their script or request look the same.
             let mut seen = BTreeSet::new();
             for place in one.places.iter().map(Spot::shown).filter(|place| seen.insert(place.clone())) {
@@ -240,6 +260,7 @@ mod tests {
         assert!(!list.explains(&exchange(4), &unlike("a.0.{x.y}.c.d", json!(1))));
         assert!(list.explains(&exchange(4), &unlike("a.0.{x.y}.c", json!(1))));
         assert!(list.unused().is_empty());
-        assert!(list.page().contains("## w\n\ny\n\n- Fetch 4-5, `a.*.{x.y}.c`, Kafka: `1`"));
+        assert!(list.guide_page().ends_with("## w\n\ny\n"));
+        assert!(list.fields_page().contains("## w\n\n- Fetch 4-5, `a.*.{x.y}.c`, Kafka: `1`"));
     }
 }

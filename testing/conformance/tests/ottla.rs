@@ -365,9 +365,8 @@ fn every_broker_key_of_kafka_works_as_there_or_the_difference_is_listed() {
 #[test]
 fn the_page_is_made_of_the_list() {
     let suite = Suite::read(&root().join("e2e/conformance"), &|_| Versions::NONE).unwrap();
-    let page = std::fs::read_to_string(root().join("docs/guide/differences.md")).unwrap();
-    assert!(
-        page == suite.differences.page(),
-        "cargo xtask conformance --page writes docs/guide/differences.md anew"
-    );
+    for (path, expected) in suite.differences.pages() {
+        let page = std::fs::read_to_string(root().join(path)).unwrap();
+        assert!(page == expected, "{path} is outdated; run `cargo xtask conformance --page`");
+    }
 }

@@ -164,8 +164,10 @@ fn cluster_differences() -> Result<Differences, String> {
 
 fn write_page() -> Result<(), String> {
     let suite = Suite::read(&folder(false), &|_| Versions::NONE)?;
-    let path = process::root().join("docs/guide/differences.md");
-    files::write(&path, suite.differences.page())
+    for (path, text) in suite.differences.pages() {
+        files::write(&process::root().join(path), text)?;
+    }
+    Ok(())
 }
 
 fn play(
