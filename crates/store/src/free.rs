@@ -14,6 +14,8 @@ pub(crate) enum FreeTarget {
     Remnants,
     /// All data objects but these.
     OtherObjects(NeededObjects),
+    /// A message to log once the targets that were queued before it have been freed.
+    Report(&'static str),
 }
 
 /// Frees storage after the records that released it are durable.

@@ -10,6 +10,7 @@ mod bucket_work;
 mod bundle_work;
 mod caller;
 mod content;
+mod freeing_pace;
 mod history_work;
 mod in_flight;
 mod maintenance;
@@ -35,6 +36,7 @@ use crate::recent::RecentGroups;
 use crate::remote::Remote;
 use crate::runs::{RunFiles, Runs};
 use crate::stats::LogStats;
+use freeing_pace::FreeingPace;
 use in_flight::InFlight;
 use ottla_disk_format::Identity;
 use ottla_sync::{Condvar, Mutex, MutexGuard};
@@ -83,6 +85,7 @@ pub(crate) struct LogCore {
     durable: AtomicU64,
     /// The background work is due when the log is durable up to here.
     maintenance_due: AtomicU64,
+    freeing_pace: Mutex<FreeingPace>,
     chain: Mutex<GroupChain>,
     in_flight: Mutex<InFlight>,
     /// The number of groups in flight, for the writer.
@@ -124,6 +127,7 @@ impl LogCore {
             maintenance: Condvar::new(),
             durable: AtomicU64::new(end),
             maintenance_due: AtomicU64::new(0),
+            freeing_pace: Mutex::new(FreeingPace::default()),
             chain: Mutex::new(chain),
             in_flight: Mutex::default(),
             in_flight_len: AtomicUsize::new(0),

@@ -229,11 +229,11 @@ impl Erasure {
         }
         self.freed_below = self.freed_below.max(pass.tail.unwrap_or(self.freed_below));
         if self.has_deleted && log.keeps_history() {
-            tracing::info!(
-                "erasure pass complete: records deleted before it began remain only in the history"
+            log.report_when_freed(
+                "erasure pass complete: records deleted before it began remain only in the history",
             );
         } else if self.has_deleted {
-            tracing::info!("erasure pass complete: records deleted before it began have been erased");
+            log.report_when_freed("erasure pass complete: records deleted before it began have been erased");
         }
     }
 }

@@ -60,4 +60,9 @@ impl Log {
     pub fn erase_remnants(&self) {
         self.core.free_later(vec![FreeTarget::Remnants]);
     }
+
+    /// Logs a message after the storage that is waiting to be freed, which can take many seconds on a busy disk.
+    pub fn report_when_freed(&self, message: &'static str) {
+        self.core.free_later(vec![FreeTarget::Report(message)]);
+    }
 }

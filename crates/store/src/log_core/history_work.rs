@@ -18,7 +18,9 @@ impl LogCore {
             FreeTarget::RunRange(run, range) => {
                 StorageUnit::RunRange { run: *run, start: range.start, end: range.end }
             }
-            FreeTarget::Remnants | FreeTarget::OtherObjects(_) => return self.free(target),
+            FreeTarget::Remnants | FreeTarget::OtherObjects(_) | FreeTarget::Report(_) => {
+                return self.free(target);
+            }
         };
         // The history of an archived folder is in the bucket alone.
         if let StorageUnit::Segment(number) = unit

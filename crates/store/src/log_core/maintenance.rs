@@ -3,14 +3,14 @@
 use super::{LogCore, State};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
-use crate::group_store::{MaintenanceStep, Reservation};
+use crate::group_store::{LogProgress, MaintenanceStep, Reservation};
 use crate::names::run_name;
 use crate::space_reserve::{ReserveLoan, Reserves, SpaceReserve};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// How long to wait before asking again for space, or for permission to free.
 const RETRY: Duration = Duration::from_millis(200);
@@ -19,6 +19,8 @@ const RETRY: Duration = Duration::from_millis(200);
 const SPACE_CHECK: Duration = Duration::from_secs(1);
 /// How often the space ahead of the writer is checked while a run is being freed.
 const PREPARE_INTERVAL: Duration = Duration::from_millis(10);
+/// With less free space than this, getting it back matters more than the latency of producers.
+const MIN_SPACE_FOR_PAUSES: u64 = 4 << 30;
 
 /// The outcome of a step of background work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,7 +156,32 @@ impl LogCore {
         Ok(Maintenance::Done)
     }
 
+    /// Frees a target, and then leaves the device to the writer for a while if the two have competed for it.
     pub(super) fn free(&self, target: &FreeTarget) -> Result<(), LogFailure> {
+        if !self.frees_slowly() || self.store.is_memory() {
+            return self.free_at_once(target);
+        }
+        let durable = self.durable();
+        let begun = Instant::now();
+        self.free_at_once(target)?;
+        let resumes = self.freeing_pace.lock().resume_time(begun, Instant::now());
+        while Instant::now() < resumes && self.may_pause_freeing(durable) {
+            if !self.prepare_between_frees()? {
+                std::thread::sleep(PREPARE_INTERVAL);
+            }
+        }
+        Ok(())
+    }
+
+    /// A pause only helps a running log that has grown beyond `position`.
+    fn may_pause_freeing(&self, position: u64) -> bool {
+        let is_stopping = self.lock().stop;
+        !is_stopping
+            && self.end() > position
+            && self.store.free_space().is_ok_and(|bytes| bytes >= MIN_SPACE_FOR_PAUSES)
+    }
+
+    fn free_at_once(&self, target: &FreeTarget) -> Result<(), LogFailure> {
         let explain = |number: u64| {
             move |error: io::Error| LogFailure {
                 file: run_name(number),
@@ -177,6 +204,10 @@ impl LogCore {
                 self.free_aside(|| self.runs.punch(*number, range).map_err(explain(*number)))
             }
             FreeTarget::Remnants => self.store.erase_remnants(),
+            FreeTarget::Report(message) => {
+                tracing::info!("{message}");
+                Ok(())
+            }
             FreeTarget::OtherObjects(needed) => {
                 self.history.lock().live_objects = Some(needed.clone());
                 self.sweep_objects();

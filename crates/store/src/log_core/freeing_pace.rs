@@ -1,0 +1,80 @@
+//! Decides how long to pause between two files or ranges that are freed.
+//!
+//! A file system that discards freed blocks keeps the device busy for about a second per gigabyte, and the log's syncs
+//! queue behind that. Retention releases many gigabytes at once, so without pauses producers fall behind for seconds.
+
+use std::time::{Duration, Instant};
+
+/// Freeing gets a third of the device's time.
+const PAUSE_FACTOR: u32 = 2;
+/// Quicker steps are added up until they have taken this long.
+const MIN_WORK: Duration = Duration::from_millis(10);
+/// A step that begins later than this after the previous one starts a new burst.
+const BURST_GAP: Duration = Duration::from_millis(250);
+/// The rest of a longer burst gets no pauses, so that they can never make the disk fill up.
+const MAX_PACED_TIME: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Default)]
+pub(super) struct FreeingPace {
+    burst: Option<Burst>,
+}
+
+/// Steps that directly follow each other.
+#[derive(Debug)]
+struct Burst {
+    paced_until: Instant,
+    /// When the pause after the last step ends.
+    resumes: Instant,
+    /// The duration of the steps since the last pause.
+    work: Duration,
+}
+
+impl FreeingPace {
+    /// Notes a step, and returns when the next one may begin.
+    pub(super) fn resume_time(&mut self, begun: Instant, ended: Instant) -> Instant {
+        let mut burst = match self.burst.take() {
+            Some(burst) if begun <= burst.resumes + BURST_GAP => burst,
+            _ => Burst { paced_until: begun + MAX_PACED_TIME, resumes: begun, work: Duration::ZERO },
+        };
+        burst.work += ended - begun;
+        burst.resumes = ended;
+        if burst.work >= MIN_WORK {
+            let pause = std::mem::take(&mut burst.work) * PAUSE_FACTOR;
+            burst.resumes += pause.min(burst.paced_until.saturating_duration_since(ended));
+        }
+        self.burst.insert(burst).resumes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The pause after each step, which is given as the idle time before it and its duration. All in milliseconds.
+    fn pauses<const N: usize>(steps: [(u64, u64); N]) -> [u128; N] {
+        let mut pace = FreeingPace::default();
+        let mut now = Instant::now();
+        steps.map(|(idle, duration)| {
+            let begun = now + Duration::from_millis(idle);
+            let ended = begun + Duration::from_millis(duration);
+            now = pace.resume_time(begun, ended);
+            (now - ended).as_millis()
+        })
+    }
+
+    #[test]
+    fn a_slow_step_is_followed_by_twice_its_time() {
+        assert_eq!(pauses([(0, 400), (0, 30)]), [800, 60]);
+    }
+
+    #[test]
+    fn quick_steps_add_up_only_within_a_burst() {
+        assert_eq!(pauses([(0, 4); 4]), [0, 0, 24, 0]);
+        assert_eq!(pauses([(1000, 4); 4]), [0; 4]);
+    }
+
+    #[test]
+    fn a_long_burst_runs_at_full_speed_until_it_has_caught_up() {
+        assert_eq!(pauses([(0, 8000), (0, 4000), (0, 4000), (1000, 100)]), [16_000, 2000, 0, 200]);
+    }
+}
