@@ -9,6 +9,7 @@ pub(crate) type Group = (&'static str, &'static [&'static str]);
 ///
 /// # Panics
 /// Unless the groups name each subcommand exactly once, because one that they omit would vanish from the help.
+#[expect(clippy::expect_used, reason = "the groups are constants, and the checks run both programs")]
 pub(crate) fn group_subcommands(program: Command, groups: &[Group]) -> Command {
     let names: Vec<&str> = groups.iter().flat_map(|(_, names)| names.iter().copied()).collect();
     assert_eq!(names.len(), program.get_subcommands().count(), "the groups must name each subcommand once");
