@@ -71,8 +71,8 @@ def note(text):
 
 
 def watch(seconds=8 * CALL):
-    """Ends the program when it does not come back here in time: a call that hangs must not stop the pipeline."""
-    faulthandler.dump_traceback_later(seconds, exit=True)
+    """Logs the stack if the program doesn't return here in time. Only the driver can tell a hang from a pause or an outage."""
+    faulthandler.dump_traceback_later(seconds)
 
 
 def calm():

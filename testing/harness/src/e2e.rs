@@ -179,7 +179,7 @@ fn run_one(target: &Target, bootstrap: &str, client: &Client, scenario: &str, ve
     let _ = std::io::stdout().flush();
     if verbose || verdict.mark == Mark::Fail {
         eprintln!("\n--- {} {scenario} ({run_id}), {took} ms: {}", client.name, verdict.detail);
-        eprintln!("{}", last_lines(&stderr, 60));
+        eprintln!("{}", files::last_lines(&stderr, 60));
     }
     verdict
 }
@@ -204,9 +204,4 @@ fn run_id(client: &str, scenario: &str) -> String {
     }
     let stamp: String = digits.iter().rev().collect();
     format!("{client}-{scenario}-{stamp}")
-}
-
-fn last_lines(text: &str, count: usize) -> String {
-    let lines: Vec<_> = text.lines().collect();
-    lines[lines.len().saturating_sub(count)..].join("\n")
 }

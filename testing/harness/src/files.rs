@@ -42,3 +42,9 @@ pub fn fresh_folder(name: &str) -> Result<PathBuf, String> {
     create_folder(&folder)?;
     Ok(folder)
 }
+
+/// The last `count` lines of a log.
+pub(crate) fn last_lines(text: &str, count: usize) -> String {
+    let lines: Vec<_> = text.lines().collect();
+    lines[lines.len().saturating_sub(count)..].join("\n")
+}

@@ -4,7 +4,7 @@ use crate::files;
 use crate::process::Guard;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 /// A running program.
 pub(crate) struct Running {
     name: String,
+    log: PathBuf,
     guard: Guard,
     stdin: Option<ChildStdin>,
     reader: Option<JoinHandle<()>>,
@@ -27,13 +28,14 @@ impl Running {
         hear: impl FnMut(&str) + Send + 'static,
     ) -> Result<Running, String> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        command.stderr(files::append(&folder.join(format!("{name}.log")))?);
+        let log = folder.join(format!("{name}.log"));
+        command.stderr(files::append(&log)?);
         let mut guard = Guard::start(&mut command)?;
         let stdin = guard.child().stdin.take();
         let said = guard.child().stdout.take();
         let copy = files::append(&folder.join(format!("{name}.jsonl")))?;
         let reader = said.map(|said| std::thread::spawn(move || listen(said, copy, hear)));
-        Ok(Running { name: name.to_owned(), guard, stdin, reader })
+        Ok(Running { name: name.to_owned(), log, guard, stdin, reader })
     }
 
     /// Says a line to the program.
@@ -45,6 +47,12 @@ impl Running {
     /// Whether the program has ended by itself.
     pub(crate) fn has_ended(&mut self) -> Result<bool, String> {
         Ok(self.guard.ended()?.is_some())
+    }
+
+    /// The last lines of its stderr, to append to a failure. CI keeps the output of a run, but not its folder.
+    pub(crate) fn end_of_log(&self) -> String {
+        let text = files::read(&self.log).unwrap_or_else(|error| error);
+        format!("\nthe log of {} ends with:\n{}", self.name, files::last_lines(&text, 30))
     }
 
     /// Stops it in its tracks (`SIGSTOP`) until it may go on.

@@ -28,7 +28,7 @@ const PORTION: u64 = 50;
 const STARVED: Duration = Duration::from_secs(2);
 /// While some clients have not continued after an event, the input grows at this interval, so that each has work.
 const FEED_INTERVAL: Duration = Duration::from_secs(1);
-/// How a worker ends whose client has reported a fatal error. Its watchdog against calls that hang ends it otherwise.
+/// How a worker ends whose client has reported a fatal error. Any other failure is a crash.
 const GAVE_UP: &str = "exit status: 3";
 /// A pause after which a replica has taken over, in milliseconds.
 const TAKEOVER_PAUSE: u64 = 2300;
@@ -208,8 +208,11 @@ impl<'a> Pipeline<'a> {
             }
             if begun.elapsed().as_secs() >= self.options.stall_after {
                 let seconds = self.options.stall_after;
+                let logs: String = (self.crew.iter().filter(|hand| stalled.contains(&hand.name)))
+                    .map(|hand| hand.running.end_of_log())
+                    .collect();
                 return Err(format!(
-                    "stall: {} made no progress in {seconds} s after {}",
+                    "stall: {} made no progress in {seconds} s after {}{logs}",
                     stalled.join(", "),
                     self.event
                 ));
@@ -397,10 +400,8 @@ impl<'a> Pipeline<'a> {
                 if let Some(error) =
                     hand.running.finish(STUCK).err().filter(|error| !error.ends_with(GAVE_UP))
                 {
-                    return Err(format!(
-                        "stall: {} hung or crashed after {}: {error}",
-                        hand.name, self.event
-                    ));
+                    let log = hand.running.end_of_log();
+                    return Err(format!("stall: {} crashed after {}: {error}{log}", hand.name, self.event));
                 }
                 self.deeds.restarts += 1;
                 if self.deeds.restarts > 50 + 10 * self.deeds.broker_kills {
