@@ -22,6 +22,7 @@ use ottla_core::catalog::{
 };
 use ottla_types::TopicId;
 use ottla_types::acl::Operation;
+use ottla_types::record::Node;
 use ottla_wire::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -127,14 +128,22 @@ fn named_brokers(
     brokers: &Brokers,
     request: &MetadataRequest,
 ) -> Vec<MetadataResponseBroker> {
-    let names_topics = request.topics.as_ref().is_some_and(|topics| !topics.is_empty());
-    let time = if names_topics { FORMER_LEADER_TIME } else { FORMER_LEADER_TIME_WITHOUT_TOPICS };
     let needs_absent = session.needs(Workaround::ListFormerLeaders);
-    let former_leaders =
-        if needs_absent { ctx.host.settings().former_leaders.within(time) } else { Vec::new() };
-    let absent = brokers.absent(&former_leaders, session.listener_name());
+    let coordinators = if needs_absent { former_coordinators(ctx, request) } else { Vec::new() };
+    let absent = brokers.absent(&coordinators, session.listener_name());
     // Some clients send their next request to the first broker.
     brokers.all.iter().cloned().chain(absent).map(broker).collect()
+}
+
+/// The nodes that the sender of this request may remember as its coordinator.
+fn former_coordinators(ctx: &Context, request: &MetadataRequest) -> Vec<Node> {
+    let settings = ctx.host.settings();
+    if request.topics.as_ref().is_none_or(Vec::is_empty) {
+        return settings.former_leaders.within(FORMER_LEADER_TIME_WITHOUT_TOPICS);
+    }
+    let mut nodes = settings.former_leaders.within(FORMER_LEADER_TIME);
+    nodes.extend(settings.former_leaders.possibly_within(&settings.placed_nodes(), FORMER_LEADER_TIME));
+    nodes
 }
 
 /// The topics of a request; none if the request is not legal in its version. Ids are for version 12 and later, and a

@@ -78,7 +78,7 @@ impl LiveSettings {
             placed_nodes: Mutex::new(shard.nodes().placed().cloned().collect()),
             shares: NodeShares::new(shard.nodes().live().map(|node| node.id), join_delay),
             is_draining: AtomicBool::new(false),
-            former_leaders: FormerLeaders::default(),
+            former_leaders: FormerLeaders::new(shard.nodes()),
             doctor: Doctor::default(),
             early_acks: EarlyAcks::new(shard),
             recent_changes: RecentChanges::default(),

@@ -122,6 +122,41 @@ async fn only_librdkafka_sees_a_leader_that_has_left_also_through_a_replica_and_
 }
 
 #[tokio::test]
+async fn a_leader_that_has_restarted_lists_the_nodes_that_may_have_led_before_its_start() {
+    let cluster = Cluster::new(&[]);
+    let first = cluster.node().await;
+    let mut second = cluster.node().await;
+    let address = cluster.node().await.address;
+    create(&mut first.connect().await).await;
+    drop(first);
+    cluster.promote(&mut second).await;
+    second.wait_for_brokers(&[2]).await;
+    let mut third = cluster.node_at(Some(address)).await;
+    drop(second);
+    // It advertises this address as the leader too, and so keeps its id.
+    third.address = address;
+    cluster.promote(&mut third).await;
+
+    let topic = MetadataRequestTopic { name: Some(TOPIC.into()), ..Default::default() };
+    for (library, topics, is_listed) in [
+        ("librdkafka", vec![topic.clone()], true),
+        ("librdkafka", vec![], false),
+        ("sarama", vec![topic], false),
+    ] {
+        let mut peer = third.connect().await;
+        let software = ApiVersionsRequest {
+            client_software_name: library.into(),
+            client_software_version: "2.16.0".into(),
+            ..Default::default()
+        };
+        peer.call(&software, 3).await;
+        let metadata = peer.call(&MetadataRequest { topics: Some(topics), ..Default::default() }, 12).await;
+        let ids: Vec<_> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
+        assert_eq!((ids.contains(&1), metadata.controller_id), (is_listed, 3), "{library} sees {ids:?}");
+    }
+}
+
+#[tokio::test]
 async fn one_fetch_of_kafkajs_fails_after_a_takeover_so_that_it_looks_for_its_coordinator() {
     let cluster = Cluster::new(&[]);
     let first = cluster.node().await;

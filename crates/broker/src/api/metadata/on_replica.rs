@@ -24,7 +24,7 @@ pub(in crate::api) async fn needs_leader(
 ) -> Result<bool, HostError> {
     let settings = ctx.host.settings();
     if session.needs(Workaround::ListFormerLeaders)
-        && settings.former_leaders.may_lack_any(&settings.placed_nodes(), FORMER_LEADER_TIME)
+        && !settings.former_leaders.possibly_within(&settings.placed_nodes(), FORMER_LEADER_TIME).is_empty()
     {
         return Ok(true);
     }
