@@ -12,6 +12,8 @@ const SETTINGS = [
   'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="admin-secret";',
   "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
   "super.users=User:admin",
+  // This outbox stops before it connects anywhere, and its message quotes the setting.
+  `ottla.outbox.shop.slot=${HOSTILE}`,
 ];
 const broker = await startBroker(...SETTINGS.flatMap((setting) => ["--set", setting]));
 const NO_SCRIPT = { javaScriptEnabled: false };
@@ -141,6 +143,13 @@ await check("quotas, the configuration of a group and a log level are changed", 
 });
 
 const held = await connect("auditor", "auditor-secret");
+
+await check("a stopped outbox is listed, and the reason stays text", {}, async (page) => {
+  await logIn(page, "admin", "/outboxes");
+  assert.match((await rows(page)).join(), /^shop stopped/);
+  assert.ok((await page.innerText("main")).includes(`shop is stopped: ottla.outbox.shop.slot cannot be "${HOSTILE}"`));
+  assert.equal(await page.locator("main img").count(), 0);
+});
 
 await check("a user who may describe sees every page of administration, and no change", { ...NO_SCRIPT, status: 403 }, async (page) => {
   await logIn(page, "auditor", "/connections");
