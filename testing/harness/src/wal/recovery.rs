@@ -131,6 +131,7 @@ fn start_on_prefix(deployment: &Deployment, prefix: &str, wal: Option<String>) -
     node.bucket = format!("s3://events/{prefix}");
     node.flags.push("--http=off".to_owned());
     node.environment.clone_from(&deployment.cluster.nodes[0].environment);
+    node.settings.clone_from(&deployment.cluster.nodes[0].settings);
     node.wal = wal;
     node.start()?;
     Ok(node)

@@ -47,7 +47,16 @@ pub(super) fn load_bucket(deployment: &mut Deployment, name: &str) -> Result<(),
     let records = files::read(&fixture.join("records.txt"))?;
     let records: Option<Vec<Record>> = records.lines().map(parse_record).collect();
     deployment.acknowledged = records.ok_or("records.txt has a line that is not OFFSET VALUE")?;
+    keep_old_records(deployment);
     Ok(())
+}
+
+/// A fixture's records keep getting older, and the default retention would delete them after a week. Retention is a
+/// shared setting, so the nodes also need a newer version of the settings than the fixture has.
+fn keep_old_records(deployment: &mut Deployment) {
+    for node in &mut deployment.cluster.nodes {
+        node.set([("log.retention.ms", -1), ("ottla.cluster.settings.version", 1)]);
+    }
 }
 
 /// Makes the nodes write runs and snapshots early, and delete what those replace.
