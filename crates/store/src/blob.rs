@@ -74,4 +74,8 @@ pub(crate) trait Blob: Send + Sync {
     fn try_read_at(&self, buf: &mut [u8], offset: u64) -> bool;
     /// Gives back the space of a range, which is never read again. A store that cannot do that does nothing.
     fn free_range(&self, range: Range<u64>) -> io::Result<()>;
+    /// See [`crate::MediumFile::shrink_removed`].
+    fn shrink_deleted(&self, _bytes: u64) -> bool {
+        false
+    }
 }

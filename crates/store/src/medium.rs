@@ -101,6 +101,11 @@ pub trait MediumFile: Send + Sync {
     fn punch(&self, _offset: u64, _len: u64) -> io::Result<()> {
         Ok(())
     }
+    /// Cuts up to `len` bytes off the end of a file that has been removed, and returns whether another call could cut
+    /// more. Whatever remains is freed with the last handle, so a failure needs no report.
+    fn shrink_removed(&self, _len: u64) -> bool {
+        false
+    }
 }
 
 /// Whether a read may wait for the medium.

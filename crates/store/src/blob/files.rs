@@ -122,6 +122,10 @@ impl Blob for FileBlob {
     fn free_range(&self, range: Range<u64>) -> io::Result<()> {
         self.0.punch(range.start, range.end.saturating_sub(range.start))
     }
+
+    fn shrink_deleted(&self, bytes: u64) -> bool {
+        self.0.shrink_removed(bytes)
+    }
 }
 
 #[cfg(test)]

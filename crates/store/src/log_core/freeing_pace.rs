@@ -1,10 +1,13 @@
-//! Decides how long to pause between two files or ranges that are freed.
+//! Divides freeing into steps, and decides how long to pause between them.
 //!
 //! A file system that discards freed blocks keeps the device busy for about a second per gigabyte, and the log's syncs
 //! queue behind that. Retention releases many gigabytes at once, so without pauses producers fall behind for seconds.
 
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
+/// The most bytes of a run that one step frees. A sync that is queued behind a step waits for all of it.
+pub(super) const FREEING_STEP: u64 = 8 << 20;
 /// Freeing gets a third of the device's time.
 const PAUSE_FACTOR: u32 = 2;
 /// Quicker steps are added up until they have taken this long.
@@ -13,6 +16,12 @@ const MIN_WORK: Duration = Duration::from_millis(10);
 const BURST_GAP: Duration = Duration::from_millis(250);
 /// The rest of a longer burst gets no pauses, so that they can never make the disk fill up.
 const MAX_PACED_TIME: Duration = Duration::from_secs(30);
+
+/// Splits a range at the multiples of [`FREEING_STEP`]. A block would not be freed if two steps shared it.
+pub(super) fn freeing_steps(range: &Range<u64>) -> impl Iterator<Item = Range<u64>> {
+    let indexes = range.start / FREEING_STEP..range.end.div_ceil(FREEING_STEP);
+    indexes.map(|index| range.start.max(index * FREEING_STEP)..range.end.min((index + 1) * FREEING_STEP))
+}
 
 #[derive(Debug, Default)]
 pub(super) struct FreeingPace {
@@ -60,6 +69,16 @@ mod tests {
             now = pace.resume_time(begun, ended);
             (now - ended).as_millis()
         })
+    }
+
+    #[test]
+    fn steps_cover_a_range_and_meet_at_block_boundaries() {
+        const STEP: u64 = FREEING_STEP;
+        let steps =
+            |range: Range<u64>| Vec::from_iter(freeing_steps(&range).map(|step| (step.start, step.end)));
+        assert_eq!(steps(5..9), [(5, 9)]);
+        assert_eq!(steps(STEP..2 * STEP), [(STEP, 2 * STEP)]);
+        assert_eq!(steps(5..2 * STEP + 1), [(5, STEP), (STEP, 2 * STEP), (2 * STEP, 2 * STEP + 1)]);
     }
 
     #[test]

@@ -1,9 +1,11 @@
 //! The background work of the log: frees storage whose release is durable, then runs the background work of the store.
 
+use super::freeing_pace::{FREEING_STEP, freeing_steps};
 use super::{LogCore, State};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::group_store::{LogProgress, MaintenanceStep, Reservation};
+use crate::medium::is_shortage;
 use crate::names::run_name;
 use crate::space_reserve::{ReserveLoan, Reserves, SpaceReserve};
 use std::io;
@@ -156,32 +158,8 @@ impl LogCore {
         Ok(Maintenance::Done)
     }
 
-    /// Frees a target, and then leaves the device to the writer for a while if the two have competed for it.
+    /// Frees a target in small steps, and leaves the device to the writer between them if the two compete for it.
     pub(super) fn free(&self, target: &FreeTarget) -> Result<(), LogFailure> {
-        if !self.frees_slowly() || self.store.is_memory() {
-            return self.free_at_once(target);
-        }
-        let durable = self.durable();
-        let begun = Instant::now();
-        self.free_at_once(target)?;
-        let resumes = self.freeing_pace.lock().resume_time(begun, Instant::now());
-        while Instant::now() < resumes && self.may_pause_freeing(durable) {
-            if !self.prepare_between_frees()? {
-                std::thread::sleep(PREPARE_INTERVAL);
-            }
-        }
-        Ok(())
-    }
-
-    /// A pause only helps a running log that has grown beyond `position`.
-    fn may_pause_freeing(&self, position: u64) -> bool {
-        let is_stopping = self.lock().stop;
-        !is_stopping
-            && self.end() > position
-            && self.store.free_space().is_ok_and(|bytes| bytes >= MIN_SPACE_FOR_PAUSES)
-    }
-
-    fn free_at_once(&self, target: &FreeTarget) -> Result<(), LogFailure> {
         let explain = |number: u64| {
             move |error: io::Error| LogFailure {
                 file: run_name(number),
@@ -191,29 +169,63 @@ impl LogCore {
         };
         match target {
             FreeTarget::Segment(number) => match self.archive() {
-                Some(archive) => {
-                    archive.epoch.free_segment(*number);
-                    Ok(())
+                Some(archive) => archive.epoch.free_segment(*number),
+                None => {
+                    self.prepare_between_frees()?;
+                    self.paced(|| self.store.free(*number))?;
                 }
-                None => self.prepare_between_frees().and_then(|_| self.store.free(*number)),
             },
             FreeTarget::Run(number) => {
-                self.free_aside(|| self.runs.retire(*number).map_err(explain(*number)))
+                // While this handle is open, removing the file frees nothing yet.
+                let file = self.frees_slowly().then(|| self.runs.open_to_shrink(*number)).flatten();
+                self.paced(|| self.free_aside(|| self.runs.retire(*number)))?.map_err(explain(*number))?;
+                if let Some(file) = file {
+                    while self.paced(|| self.free_aside(|| file.shrink_deleted(FREEING_STEP)))? {}
+                }
             }
             FreeTarget::RunRange(number, range) => {
-                self.free_aside(|| self.runs.punch(*number, range).map_err(explain(*number)))
+                let Some(file) = self.runs.open_to_punch(*number, range) else { return Ok(()) };
+                for step in freeing_steps(range) {
+                    match self.paced(|| self.free_aside(|| file.free_range(step.clone())))? {
+                        Err(error) if !is_shortage(&error) => return Err(explain(*number)(error)),
+                        // On a full disk, the range is freed with its run.
+                        _ => {}
+                    }
+                }
             }
-            FreeTarget::Remnants => self.store.erase_remnants(),
-            FreeTarget::Report(message) => {
-                tracing::info!("{message}");
-                Ok(())
-            }
+            FreeTarget::Remnants => self.paced(|| self.store.erase_remnants())?,
+            FreeTarget::Report(message) => tracing::info!("{message}"),
             FreeTarget::OtherObjects(needed) => {
                 self.history.lock().live_objects = Some(needed.clone());
                 self.sweep_objects();
-                Ok(())
             }
         }
+        Ok(())
+    }
+
+    /// Does one step of freeing, and pauses after it.
+    fn paced<T>(&self, step: impl FnOnce() -> Result<T, LogFailure>) -> Result<T, LogFailure> {
+        if !self.frees_slowly() || self.store.is_memory() {
+            return step();
+        }
+        let durable = self.durable();
+        let begun = Instant::now();
+        let outcome = step()?;
+        let resumes = self.freeing_pace.lock().resume_time(begun, Instant::now());
+        while Instant::now() < resumes && self.may_pause_freeing(durable) {
+            if !self.prepare_between_frees()? {
+                std::thread::sleep(PREPARE_INTERVAL);
+            }
+        }
+        Ok(outcome)
+    }
+
+    /// A pause only helps a running log that has grown beyond `position`.
+    fn may_pause_freeing(&self, position: u64) -> bool {
+        let is_stopping = self.lock().stop;
+        !is_stopping
+            && self.end() > position
+            && self.store.free_space().is_ok_and(|bytes| bytes >= MIN_SPACE_FOR_PAUSES)
     }
 
     /// Whether freeing takes time during which the writer continues.
@@ -230,11 +242,11 @@ impl LogCore {
         Ok(has_worked)
     }
 
-    /// Runs `free` on another thread, and keeps preparing segments until it ends. A file system can take a second to
-    /// free a gigabyte, which is longer than a busy writer takes to fill the prepared segment.
-    fn free_aside(&self, free: impl Fn() -> Result<(), LogFailure> + Sync) -> Result<(), LogFailure> {
+    /// Runs `free` on another thread, and keeps preparing segments until it ends. A file system can take longer for
+    /// one removal than a busy writer takes to fill the prepared segment.
+    fn free_aside<T: Send>(&self, free: impl Fn() -> T + Sync) -> Result<T, LogFailure> {
         if !self.frees_slowly() {
-            return free();
+            return Ok(free());
         }
         let free = &free;
         std::thread::scope(|scope| {
@@ -244,10 +256,10 @@ impl LogCore {
             loop {
                 let pause = if self.prepare_between_frees()? { Duration::ZERO } else { PREPARE_INTERVAL };
                 match outcome.recv_timeout(pause) {
-                    Ok(outcome) => return outcome,
+                    Ok(outcome) => return Ok(outcome),
                     Err(RecvTimeoutError::Timeout) => {}
                     // The system has refused the thread.
-                    Err(RecvTimeoutError::Disconnected) => return free(),
+                    Err(RecvTimeoutError::Disconnected) => return Ok(free()),
                 }
             }
         })

@@ -3,11 +3,13 @@
 //! ```text
 //!              begin                    end(written)                       retire
 //!   (absent) ─────────▶ being written ───────────────▶ live ─────────────────────────────▶ (absent)
-//!                            │ end(not written)         │ punch: a range is freed, the rest stays live
-//!                            └──────────▶ (absent)      └ readers that have it open may continue after retire
+//!                            │ end(not written)         └ open_to_punch: a range is freed, the rest stays live
+//!                            └──────────▶ (absent)
 //! ```
+//! Freed bytes are undefined, even for a reader that has the run open. So readers check after each read that their
+//! part is still live.
 
-use crate::blob::BlobStore;
+use crate::blob::{Blob, BlobStore};
 use crate::names::run_name;
 use crate::range_cache::RangeCache;
 use crate::read_ahead::ReadAhead;
@@ -218,15 +220,22 @@ impl RunFiles {
     }
 
     fn open_file(&self, number: u64) -> Result<OpenRun, OpenFailure> {
+        let opened = self.open_checked(number);
+        opened.map_err(|failure| OpenFailure { error: self.or_freed(number, failure.error), ..failure })
+    }
+
+    /// The error, or [`RunError::Freed`] if the run has been retired, because its file is then missing or cut short.
+    pub(crate) fn or_freed(&self, number: u64, error: RunError) -> RunError {
+        match self.table().live.contains_key(&number) {
+            true => error,
+            false => RunError::Freed { file: run_name(number) },
+        }
+    }
+
+    fn open_checked(&self, number: u64) -> Result<OpenRun, OpenFailure> {
         let id = RunId::of(&self.identity, number);
         let file = run_name(number);
-        let medium = |source: io::Error| match source.kind() {
-            // A file that was removed by another process is damage, not a reason to plan again.
-            io::ErrorKind::NotFound if !self.table().live.contains_key(&number) => {
-                RunError::Freed { file: run_name(number) }
-            }
-            _ => RunError::Medium { file: run_name(number), offset: 0, source },
-        };
+        let medium = |source: io::Error| RunError::Medium { file: run_name(number), offset: 0, source };
         let damaged = |offset| {
             move |fault: RunFault| OpenFailure {
                 error: RunError::Damaged { file: run_name(number), offset, what: fault.to_string() },
@@ -257,7 +266,12 @@ impl RunFiles {
         Ok(OpenRun { id, blob, footer, non_blocking: false })
     }
 
-    /// Takes a run out of use. Readers that have it open may continue. A missing or unreadable file is no error.
+    /// Opens a run that is about to be retired, so that the caller can free it gradually afterwards.
+    pub(crate) fn open_to_shrink(&self, number: u64) -> Option<Arc<dyn Blob>> {
+        self.blobs.open(&run_name(number)).ok()
+    }
+
+    /// Takes a run out of use, and removes it. A missing or unreadable file is no error.
     pub(crate) fn retire(&self, number: u64) -> io::Result<()> {
         if self.table().live.remove(&number).is_none() {
             return Ok(());
@@ -274,11 +288,11 @@ impl RunFiles {
         }
     }
 
-    /// Frees a range of a run. Lack of support or of space is no error, nor is a file that cannot be opened: the range
-    /// is freed with the run then.
-    pub(crate) fn punch(&self, number: u64, range: &Range<u64>) -> io::Result<()> {
+    /// Takes a range of a run out of use, and returns the file in which the caller frees it. If the file cannot be
+    /// opened or is in a bucket, the range is freed with the run.
+    pub(crate) fn open_to_punch(&self, number: u64, range: &Range<u64>) -> Option<Arc<dyn Blob>> {
         if self.blobs.is_remote() {
-            return Ok(());
+            return None;
         }
         let opened = self.open_and_keep(number).or_else(|failure| match failure.error {
             // Deleted records must also leave a run whose header or footer is unreadable.
@@ -289,23 +303,20 @@ impl RunFiles {
         });
         let open = match opened {
             Ok(open) => open,
-            Err(RunError::Freed { .. }) => return Ok(()),
+            Err(RunError::Freed { .. }) => return None,
             Err(error) => {
                 tracing::error!(
                     %error,
                     "a range of a run could not be freed, and will remain until the run is removed"
                 );
-                return Ok(());
+                return None;
             }
         };
         if let Some(state) = self.table().live.get_mut(&number) {
             state.holes.add(range.clone());
         }
         self.pages.forget(number, range.clone());
-        match open.blob.free_range(range.clone()) {
-            Err(error) if !crate::medium::is_shortage(&error) => Err(error),
-            _ => Ok(()),
-        }
+        Some(open.blob)
     }
 
     /// Whether nothing of `range` was freed.

@@ -28,7 +28,7 @@ pub struct PartReport {
 pub(crate) fn table(files: &RunFiles, number: u64) -> Result<Vec<RunRow>, RunError> {
     let run = files.open(number)?;
     let mut bytes = vec![0; run.footer.table_len()];
-    run.fill(&mut bytes, run.footer.table)?;
+    run.fill(&mut bytes, run.footer.table).map_err(|error| files.or_freed(number, error))?;
     run.id.check_table(&run.footer, &bytes).map_err(|fault| run.damaged(run.footer.table, fault))
 }
 

@@ -10,6 +10,7 @@ use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 pub(crate) fn partition(number: i32) -> TopicPartition {
     TopicPartition { topic: TopicId([7; 16]), partition: number }
@@ -216,6 +217,27 @@ fn a_disk_gives_what_was_written_and_takes_freed_room_back() {
     assert!(blocks() <= before);
     assert!(matches!(log.runs().read(&parts[0], all), Err(RunError::Freed { .. })));
     check(&log.runs().read(&parts[1], all).unwrap(), &all, &sizes[1], "the part behind");
+}
+
+/// Otherwise the reader that closes the file last would free all of it at once, and hold up the log's syncs.
+#[test]
+fn a_removed_run_is_freed_under_its_readers_who_plan_again() {
+    let folder = tempfile::tempdir().unwrap();
+    let medium = DiskMedium::open(folder.path()).unwrap();
+    let options = Options { segment_size: 64 << 10, threads: true, ..quiet() };
+    let log = Log::open(Arc::new(medium), options, Callbacks::none(), &mut |_| {}).unwrap().log;
+    let runs = log.runs();
+    let batches = Vec::from_iter((0..20).map(|base| (base, 1, 1000, 1 << 20)));
+    let part = write(&runs, 1, &[batches]).unwrap()[0];
+    let file = std::fs::File::open(folder.path().join("run-000000000001")).unwrap();
+    let mut scan = runs.scan(&part).unwrap();
+    runs.remove(&[1]);
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while file.metadata().unwrap().len() > 0 {
+        assert!(Instant::now() < deadline, "the open file keeps its space");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    assert!(matches!(scan.next_batch(), Err(RunError::Freed { .. })));
 }
 
 #[test]
