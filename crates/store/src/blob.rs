@@ -12,6 +12,7 @@ pub(crate) use files::FileBlobs;
 #[cfg(test)]
 pub(crate) use files::file_blob;
 
+use crate::medium::RemovedFile;
 use bytes::Bytes;
 use std::io;
 use std::ops::Range;
@@ -27,6 +28,10 @@ pub(crate) trait BlobStore: Send + Sync {
     fn open(&self, name: &str) -> io::Result<Arc<dyn Blob>>;
     /// Deletes a published blob. Open handles may continue to read it.
     fn delete(&self, name: &str) -> io::Result<()>;
+    /// Deletes a published blob like [`crate::Medium::unlink`].
+    fn unlink(&self, name: &str) -> io::Result<Option<RemovedFile>> {
+        self.delete(name).map(|()| None)
+    }
     /// Deletes a published blob without delay, so that no crash brings it back.
     fn delete_durably(&self, name: &str) -> io::Result<()>;
     /// Whether each access is a request over a network. Such a store frees no ranges.
@@ -74,8 +79,4 @@ pub(crate) trait Blob: Send + Sync {
     fn try_read_at(&self, buf: &mut [u8], offset: u64) -> bool;
     /// Gives back the space of a range, which is never read again. A store that cannot do that does nothing.
     fn free_range(&self, range: Range<u64>) -> io::Result<()>;
-    /// See [`crate::MediumFile::shrink_removed`].
-    fn shrink_deleted(&self, _bytes: u64) -> bool {
-        false
-    }
 }

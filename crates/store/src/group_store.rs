@@ -17,8 +17,7 @@
 
 use crate::buffer::Buffer;
 use crate::error::LogFailure;
-use crate::medium::FreeingPermit;
-use crate::medium::ReadMode;
+use crate::medium::{FreeingPermit, ReadMode, RemovedFile};
 use crate::segment_files::SegmentFiles;
 use crate::space_reserve::Reserves;
 use std::io;
@@ -157,12 +156,12 @@ pub(crate) trait GroupStore: Send + Sync {
     fn segments(&self) -> Vec<u64>;
     /// Whether a segment is in use.
     fn is_live(&self, segment: u64) -> bool;
-    /// Frees a segment that nothing refers to any more.
-    fn free(&self, segment: u64) -> Result<(), LogFailure>;
+    /// Frees a segment that nothing refers to any more. Returns the files whose space is left to the caller.
+    fn free(&self, segment: u64) -> Result<Vec<RemovedFile>, LogFailure>;
 
-    /// Makes [`GroupStore::maintain`] erase what remains of freed segments.
-    fn erase_remnants(&self) -> Result<(), LogFailure> {
-        Ok(())
+    /// Makes [`GroupStore::maintain`] erase what remains of freed segments. Returns the spares that it removes.
+    fn erase_remnants(&self) -> Result<Vec<RemovedFile>, LogFailure> {
+        Ok(Vec::new())
     }
 
     /// Permission to free segments and runs; none during a backup.

@@ -73,7 +73,7 @@ pub use log::{EntryRange, Log};
 pub use log_core::{Assembler, CallerWriter};
 #[cfg(unix)]
 pub use medium::DiskMedium;
-pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode};
+pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode, RemovedFile};
 pub use options::{BucketOptions, Callbacks, Durability, Location, Options};
 pub use ottla_bucket::ClockSkew;
 pub use ottla_disk_format::data_object::CAPACITY as OBJECT_CAPACITY;

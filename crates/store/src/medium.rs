@@ -4,10 +4,12 @@
 #[cfg(unix)]
 mod disk;
 mod memory;
+mod removed;
 
 #[cfg(unix)]
 pub use disk::DiskMedium;
 pub use memory::MemoryMedium;
+pub use removed::RemovedFile;
 
 use std::io;
 use std::sync::Arc;
@@ -36,6 +38,10 @@ pub trait Medium: Send + Sync + 'static {
     }
     /// Removes a file; open handles still read it.
     fn remove(&self, name: &str) -> io::Result<()>;
+    /// Removes a file, and returns it if the caller can free its space gradually. Open handles then see it shrink.
+    fn unlink(&self, name: &str) -> io::Result<Option<RemovedFile>> {
+        self.remove(name).map(|()| None)
+    }
     /// Makes the names durable as they are now.
     fn sync_names(&self) -> io::Result<()>;
     /// Bytes that can still be written, as far as known.
@@ -100,11 +106,6 @@ pub trait MediumFile: Send + Sync {
     /// that cannot do that does nothing.
     fn punch(&self, _offset: u64, _len: u64) -> io::Result<()> {
         Ok(())
-    }
-    /// Cuts up to `len` bytes off the end of a file that has been removed, and returns whether another call could cut
-    /// more. Whatever remains is freed with the last handle, so a failure needs no report.
-    fn shrink_removed(&self, _len: u64) -> bool {
-        false
     }
 }
 

@@ -10,7 +10,7 @@
 //! ```
 
 use crate::buffer::Pool;
-use crate::medium::{Medium, MediumFile, not_found};
+use crate::medium::{Medium, MediumFile, RemovedFile, not_found};
 use crate::names::{Listing, holes_name, index_name, segment_name, spare_name};
 use ottla_disk_format::{BLOCK, Identity, SegmentHeader};
 use ottla_sync::{Mutex, MutexGuard};
@@ -275,10 +275,10 @@ impl SegmentFiles {
     }
 
     /// Takes a segment out of use: its file becomes a spare, or is removed if there are enough spares.
-    pub(crate) fn retire(&self, number: u64) -> io::Result<()> {
+    pub(crate) fn retire(&self, number: u64) -> io::Result<Vec<RemovedFile>> {
         let mut table = self.table();
         if table.live.remove(&number).is_none() && !table.leftover.remove(&number) {
-            return Ok(());
+            return Ok(Vec::new());
         }
         drop(table);
         let most = self.most_spares();
@@ -289,14 +289,20 @@ impl SegmentFiles {
         table.orphans.extend(orphans.into_iter().flatten());
         let keep = !has_holes && table.spares.len() < most && table.spares.insert(number);
         drop(table);
+        let mut removed = Vec::new();
         if keep {
             self.medium.rename(&segment_name(number), &spare_name(number))?;
         } else {
-            self.medium.remove(&segment_name(number))?;
+            removed.extend(self.medium.unlink(&segment_name(number))?);
         }
-        self.trim_spares()?;
+        removed.extend(self.trim_spares()?);
         self.medium.sync_names()?;
-        self.remove_orphans()
+        self.remove_orphans()?;
+        Ok(removed)
+    }
+
+    fn unlink_all(&self, names: impl Iterator<Item = String>) -> io::Result<Vec<RemovedFile>> {
+        names.filter_map(|name| self.medium.unlink(&name).transpose()).collect()
     }
 
     /// Whether there are spares that a fuller disk would have no room for.
@@ -305,16 +311,16 @@ impl SegmentFiles {
     }
 
     /// Removes the spares that exceed the limit, which falls as the log shrinks or the disk fills up.
-    pub(crate) fn trim_spares(&self) -> io::Result<()> {
+    pub(crate) fn trim_spares(&self) -> io::Result<Vec<RemovedFile>> {
         if !self.has_extra_spares() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let most = self.most_spares();
         let mut table = self.table();
         let surplus: Vec<u64> = table.spares.iter().skip(most).copied().collect();
         table.spares.retain(|spare| !surplus.contains(spare));
         drop(table);
-        surplus.into_iter().try_for_each(|spare| self.medium.remove(&spare_name(spare)))
+        self.unlink_all(surplus.into_iter().map(spare_name))
     }
 
     /// Removes one spare. Returns false if there is none.
@@ -325,13 +331,13 @@ impl SegmentFiles {
     }
 
     /// Removes the files that are not in use: spares, and segment files after the end of the log.
-    pub(crate) fn remove_unused(&self) -> io::Result<()> {
+    pub(crate) fn remove_unused(&self) -> io::Result<Vec<RemovedFile>> {
         let mut table = self.table();
         let spares = std::mem::take(&mut table.spares).into_iter().map(spare_name);
-        let mut names = spares.chain(std::mem::take(&mut table.leftover).into_iter().map(segment_name));
+        let names = spares.chain(std::mem::take(&mut table.leftover).into_iter().map(segment_name));
         drop(table);
-        names.try_for_each(|name| self.medium.remove(&name))?;
-        self.medium.sync_names()
+        let removed = self.unlink_all(names)?;
+        self.medium.sync_names().map(|()| removed)
     }
 
     fn most_spares(&self) -> usize {
@@ -389,9 +395,9 @@ mod tests {
         let files = SegmentFiles { medium: medium.clone(), ..files(&MemoryMedium::new()) };
         let spares = || Listing::of(medium.list().unwrap()).spares.len();
         (0..40).for_each(|number| assert!(files.prepare(number, 1, 64 << 10).is_ok()));
-        (0..10).for_each(|number| files.retire(number).unwrap());
+        (0..10).for_each(|number| drop(files.retire(number).unwrap()));
         assert_eq!(spares(), 30 / SEGMENTS_PER_SPARE);
-        (10..39).for_each(|number| files.retire(number).unwrap());
+        (10..39).for_each(|number| drop(files.retire(number).unwrap()));
         assert_eq!(spares(), 2);
     }
 

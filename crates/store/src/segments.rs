@@ -32,7 +32,7 @@ use crate::group_store::{
     GroupObserver, GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SealedGroup,
     SpaceForecast, SpaceLevel,
 };
-use crate::medium::{FreeingPermit, MediumFile, ReadMode};
+use crate::medium::{FreeingPermit, MediumFile, ReadMode, RemovedFile};
 use crate::names::segment_name;
 use crate::options::{Durability, Options};
 use crate::space_reserve::Reserves;
@@ -199,18 +199,15 @@ impl SegmentStore {
 
     fn read_segment(&self, number: u64, buf: &mut [u8], offset: u64, mode: ReadMode) -> io::Result<()> {
         let file = self.files.segment(number)?;
-        match mode {
-            ReadMode::Blocking if file.read_at(buf, offset)? < buf.len() => {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            ReadMode::NonBlocking if !file.read_at_once(buf, offset) => {
-                return Err(io::ErrorKind::WouldBlock.into());
-            }
-            ReadMode::Blocking | ReadMode::NonBlocking => {}
-        }
-        // A freed segment's file may have been reused, so the bytes are only valid if the segment is still live.
+        let is_complete = match mode {
+            ReadMode::Blocking => file.read_at(buf, offset)? == buf.len(),
+            ReadMode::NonBlocking if file.read_at_once(buf, offset) => true,
+            ReadMode::NonBlocking => return Err(io::ErrorKind::WouldBlock.into()),
+        };
+        // A freed segment's file may have been reused or cut short, so the read only counts if the segment is still live.
         match self.files.is_live(number) {
-            true => Ok(()),
+            true if is_complete => Ok(()),
+            true => Err(io::ErrorKind::UnexpectedEof.into()),
             false => Err(io::Error::new(io::ErrorKind::NotFound, "the segment was freed")),
         }
     }
@@ -317,7 +314,7 @@ impl GroupStore for SegmentStore {
         self.files.medium.permit_freeing()
     }
 
-    fn free(&self, segment: u64) -> Result<(), LogFailure> {
+    fn free(&self, segment: u64) -> Result<Vec<RemovedFile>, LogFailure> {
         self.files.retire(segment).map_err(|error| failure(segment, "freeing", error))
     }
 
@@ -344,11 +341,11 @@ impl GroupStore for SegmentStore {
         SpaceForecast { level, pending: is_pending.then_some(next) }
     }
 
-    fn erase_remnants(&self) -> Result<(), LogFailure> {
-        self.files.remove_unused().map_err(|error| failure(0, "removing a spare of", error))?;
+    fn erase_remnants(&self) -> Result<Vec<RemovedFile>, LogFailure> {
+        let removed = self.files.remove_unused().map_err(|error| failure(0, "removing a spare of", error))?;
         let room_end = self.geometry().end_of(self.preparation().prepared);
         self.remnants().erase_up_to(room_end);
-        Ok(())
+        Ok(removed)
     }
 
     fn is_gone(&self) -> Option<bool> {

@@ -1,7 +1,7 @@
 //! Blobs as files of a medium: written under a temporary name, renamed when their bytes are durable.
 
 use super::{Blob, BlobStore, BlobWriter, Existing};
-use crate::medium::{Medium, MediumFile};
+use crate::medium::{Medium, MediumFile, RemovedFile};
 use crate::names::{is_temporary, temporary};
 use std::io;
 use std::ops::Range;
@@ -38,6 +38,10 @@ impl BlobStore for FileBlobs {
 
     fn delete(&self, name: &str) -> io::Result<()> {
         self.medium.remove(name)
+    }
+
+    fn unlink(&self, name: &str) -> io::Result<Option<RemovedFile>> {
+        self.medium.unlink(name)
     }
 
     fn delete_durably(&self, name: &str) -> io::Result<()> {
@@ -121,10 +125,6 @@ impl Blob for FileBlob {
 
     fn free_range(&self, range: Range<u64>) -> io::Result<()> {
         self.0.punch(range.start, range.end.saturating_sub(range.start))
-    }
-
-    fn shrink_deleted(&self, bytes: u64) -> bool {
-        self.0.shrink_removed(bytes)
     }
 }
 

@@ -6,16 +6,17 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-/// The most bytes of a run that one step frees. A sync that is queued behind a step waits for all of it.
+/// The most bytes that one step frees. A sync that is queued behind a step waits for all of it.
 pub(super) const FREEING_STEP: u64 = 8 << 20;
-/// Freeing gets a third of the device's time.
+/// At first, freeing gets a third of the device's time.
 const PAUSE_FACTOR: u32 = 2;
 /// Quicker steps are added up until they have taken this long.
 const MIN_WORK: Duration = Duration::from_millis(10);
 /// A step that begins later than this after the previous one starts a new burst.
 const BURST_GAP: Duration = Duration::from_millis(250);
-/// The rest of a longer burst gets no pauses, so that they can never make the disk fill up.
-const MAX_PACED_TIME: Duration = Duration::from_secs(30);
+/// A long burst means that freeing is falling behind, so its pauses halve at this interval. Ending them all at once
+/// would hand the device to the whole backlog.
+const HALVING_TIME: Duration = Duration::from_secs(30);
 
 /// Splits a range at the multiples of [`FREEING_STEP`]. A block would not be freed if two steps shared it.
 pub(super) fn freeing_steps(range: &Range<u64>) -> impl Iterator<Item = Range<u64>> {
@@ -31,7 +32,7 @@ pub(super) struct FreeingPace {
 /// Steps that directly follow each other.
 #[derive(Debug)]
 struct Burst {
-    paced_until: Instant,
+    begun: Instant,
     /// When the pause after the last step ends.
     resumes: Instant,
     /// The duration of the steps since the last pause.
@@ -43,13 +44,14 @@ impl FreeingPace {
     pub(super) fn resume_time(&mut self, begun: Instant, ended: Instant) -> Instant {
         let mut burst = match self.burst.take() {
             Some(burst) if begun <= burst.resumes + BURST_GAP => burst,
-            _ => Burst { paced_until: begun + MAX_PACED_TIME, resumes: begun, work: Duration::ZERO },
+            _ => Burst { begun, resumes: begun, work: Duration::ZERO },
         };
         burst.work += ended - begun;
         burst.resumes = ended;
         if burst.work >= MIN_WORK {
-            let pause = std::mem::take(&mut burst.work) * PAUSE_FACTOR;
-            burst.resumes += pause.min(burst.paced_until.saturating_duration_since(ended));
+            let halvings = (ended - burst.begun).as_secs() / HALVING_TIME.as_secs();
+            let pause = std::mem::take(&mut burst.work) * PAUSE_FACTOR / (1 << halvings.min(31));
+            burst.resumes += pause;
         }
         self.burst.insert(burst).resumes
     }
@@ -93,7 +95,8 @@ mod tests {
     }
 
     #[test]
-    fn a_long_burst_runs_at_full_speed_until_it_has_caught_up() {
-        assert_eq!(pauses([(0, 8000), (0, 4000), (0, 4000), (1000, 100)]), [16_000, 2000, 0, 200]);
+    fn the_pauses_of_a_long_burst_shrink_until_it_has_caught_up() {
+        let steps = [(0, 8000), (0, 4000), (0, 8000), (0, 8000), (0, 8000), (0, 16_000), (1000, 100)];
+        assert_eq!(pauses(steps), [16_000, 8000, 8000, 4000, 4000, 4000, 200]);
     }
 }

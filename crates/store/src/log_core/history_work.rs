@@ -27,7 +27,7 @@ impl LogCore {
             && self.archive().is_some()
             && self.store.is_live(number)
         {
-            self.store.free(number)?;
+            self.shrink(self.store.free(number)?)?;
         }
         let is_delayed = self.history.lock().delay(unit, position);
         if is_delayed { Ok(()) } else { self.free(target) }
@@ -68,7 +68,7 @@ impl LogCore {
             }
             HistoryTask::EraseRemnants => {
                 self.history.lock().has_remnants = false;
-                self.store.erase_remnants()?;
+                self.free(&FreeTarget::Remnants)?;
             }
         }
         Ok(true)

@@ -5,7 +5,7 @@ use super::{LogCore, State};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::group_store::{LogProgress, MaintenanceStep, Reservation};
-use crate::medium::is_shortage;
+use crate::medium::{RemovedFile, is_shortage};
 use crate::names::run_name;
 use crate::space_reserve::{ReserveLoan, Reserves, SpaceReserve};
 use std::io;
@@ -172,16 +172,12 @@ impl LogCore {
                 Some(archive) => archive.epoch.free_segment(*number),
                 None => {
                     self.prepare_between_frees()?;
-                    self.paced(|| self.store.free(*number))?;
+                    self.shrink(self.paced(|| self.store.free(*number))?)?;
                 }
             },
             FreeTarget::Run(number) => {
-                // While this handle is open, removing the file frees nothing yet.
-                let file = self.frees_slowly().then(|| self.runs.open_to_shrink(*number)).flatten();
-                self.paced(|| self.free_aside(|| self.runs.retire(*number)))?.map_err(explain(*number))?;
-                if let Some(file) = file {
-                    while self.paced(|| self.free_aside(|| file.shrink_deleted(FREEING_STEP)))? {}
-                }
+                let removed = self.paced(|| self.free_aside(|| self.runs.retire(*number)))?;
+                self.shrink(removed.map_err(explain(*number))?)?;
             }
             FreeTarget::RunRange(number, range) => {
                 let Some(file) = self.runs.open_to_punch(*number, range) else { return Ok(()) };
@@ -193,12 +189,20 @@ impl LogCore {
                     }
                 }
             }
-            FreeTarget::Remnants => self.paced(|| self.store.erase_remnants())?,
+            FreeTarget::Remnants => self.shrink(self.store.erase_remnants()?)?,
             FreeTarget::Report(message) => tracing::info!("{message}"),
             FreeTarget::OtherObjects(needed) => {
                 self.history.lock().live_objects = Some(needed.clone());
                 self.sweep_objects();
             }
+        }
+        Ok(())
+    }
+
+    /// Frees the space of removed files, step by step.
+    pub(super) fn shrink(&self, files: impl IntoIterator<Item = RemovedFile>) -> Result<(), LogFailure> {
+        for file in files {
+            while self.paced(|| self.free_aside(|| file.shrink(FREEING_STEP)))? {}
         }
         Ok(())
     }

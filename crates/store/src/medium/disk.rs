@@ -1,7 +1,7 @@
 //! A folder on a disk, through the standard library: O_DIRECT where the file system allows it, and one process at a
 //! time.
 
-use super::{FreeingPermit, Medium, MediumFile, is_shortage};
+use super::{FreeingPermit, Medium, MediumFile, RemovedFile, is_shortage};
 use crate::error::OpenError;
 use crate::names::IDENTITY;
 use ottla_disk_format::BLOCK;
@@ -256,6 +256,11 @@ impl Medium for DiskMedium {
         std::fs::remove_file(self.folder.join(name))
     }
 
+    fn unlink(&self, name: &str) -> io::Result<Option<RemovedFile>> {
+        let file = OpenOptions::new().write(true).open(self.folder.join(name));
+        self.remove(name).map(|()| file.ok().map(RemovedFile))
+    }
+
     fn sync_names(&self) -> io::Result<()> {
         File::open(&self.folder)?.sync_all()
     }
@@ -415,17 +420,6 @@ impl MediumFile for DiskFile {
     fn punch(&self, offset: u64, len: u64) -> io::Result<()> {
         punch(&self.plain, offset, len)
     }
-
-    fn shrink_removed(&self, len: u64) -> bool {
-        match self.plain.metadata() {
-            // A file that still has a name may be part of an operator's copy of the folder, made with hard links.
-            Ok(metadata) if metadata.nlink() == 0 => {
-                let remaining = metadata.len().saturating_sub(len);
-                self.plain.set_len(remaining).is_ok() && remaining > 0
-            }
-            _ => false,
-        }
-    }
 }
 
 /// Reads what lies in the page cache.
@@ -530,21 +524,6 @@ mod tests {
         let mut text = String::new();
         file.read_to_string(&mut text).unwrap();
         assert_eq!(text.replace('\0', "_"), "01___567__");
-    }
-
-    #[test]
-    fn a_file_shrinks_only_after_its_last_name_is_gone() {
-        let folder = tempfile::tempdir().unwrap();
-        let medium = DiskMedium::open(folder.path()).unwrap();
-        let file = medium.create("run-1").unwrap();
-        file.write_at(&[7; 25], 0).unwrap();
-        std::fs::hard_link(folder.path().join("run-1"), folder.path().join("copy")).unwrap();
-        let shrink = || (file.shrink_removed(10), file.size().unwrap());
-        for name in ["run-1", "copy"] {
-            assert_eq!(shrink(), (false, 25));
-            medium.remove(name).unwrap();
-        }
-        assert_eq!([shrink(), shrink(), shrink()], [(true, 15), (true, 5), (false, 0)]);
     }
 
     #[test]

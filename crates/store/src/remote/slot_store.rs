@@ -13,7 +13,7 @@ use crate::group_store::{
     GroupObserver, GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SealedGroup,
     SpaceForecast, SpaceLevel,
 };
-use crate::medium::ReadMode;
+use crate::medium::{ReadMode, RemovedFile};
 use crate::options::BucketOptions;
 use crate::stats::LogStats;
 use bytes::Bytes;
@@ -270,10 +270,10 @@ impl GroupStore for Arc<SlotStore> {
         self.epoch.has_segment(segment)
     }
 
-    fn free(&self, segment: u64) -> Result<(), LogFailure> {
+    fn free(&self, segment: u64) -> Result<Vec<RemovedFile>, LogFailure> {
         self.epoch.free_segment(segment);
         self.bundler.iter().for_each(|bundler| bundler.delete_where(|other| other == segment));
-        Ok(())
+        Ok(Vec::new())
     }
 
     fn space(&self, end: u64, _bytes: u64) -> SpaceForecast {

@@ -10,6 +10,7 @@
 //! part is still live.
 
 use crate::blob::{Blob, BlobStore};
+use crate::medium::RemovedFile;
 use crate::names::run_name;
 use crate::range_cache::RangeCache;
 use crate::read_ahead::ReadAhead;
@@ -266,23 +267,18 @@ impl RunFiles {
         Ok(OpenRun { id, blob, footer, non_blocking: false })
     }
 
-    /// Opens a run that is about to be retired, so that the caller can free it gradually afterwards.
-    pub(crate) fn open_to_shrink(&self, number: u64) -> Option<Arc<dyn Blob>> {
-        self.blobs.open(&run_name(number)).ok()
-    }
-
     /// Takes a run out of use, and removes it. A missing or unreadable file is no error.
-    pub(crate) fn retire(&self, number: u64) -> io::Result<()> {
+    pub(crate) fn retire(&self, number: u64) -> io::Result<Option<RemovedFile>> {
         if self.table().live.remove(&number).is_none() {
-            return Ok(());
+            return Ok(None);
         }
         self.table().open_files.remove(&number);
         self.pages.forget(number, 0..u64::MAX);
-        match self.blobs.delete(&run_name(number)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        match self.blobs.unlink(&run_name(number)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) if self.open_file(number).is_err() => {
                 tracing::error!(file = run_name(number), %error, "an unreadable run could not be removed");
-                Ok(())
+                Ok(None)
             }
             result => result,
         }

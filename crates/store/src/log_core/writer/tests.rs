@@ -8,7 +8,7 @@ use crate::group_store::{
     GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SpaceForecast, SpaceLevel,
 };
 use crate::log_core::{State, Storage};
-use crate::medium::ReadMode;
+use crate::medium::{ReadMode, RemovedFile};
 use crate::options::{Callbacks, Options};
 use crate::read_ahead::ReadAhead;
 use crate::runs::RunFiles;
@@ -81,8 +81,8 @@ impl GroupStore for FakeStore {
     fn is_live(&self, _segment: u64) -> bool {
         false
     }
-    fn free(&self, _segment: u64) -> Result<(), LogFailure> {
-        Ok(())
+    fn free(&self, _segment: u64) -> Result<Vec<RemovedFile>, LogFailure> {
+        Ok(Vec::new())
     }
     fn space(&self, _end: u64, _bytes: u64) -> SpaceForecast {
         SpaceForecast { level: SpaceLevel::Plenty, pending: None }
