@@ -204,7 +204,7 @@ impl SegmentStore {
             ReadMode::NonBlocking if file.read_at_once(buf, offset) => true,
             ReadMode::NonBlocking => return Err(io::ErrorKind::WouldBlock.into()),
         };
-        // A freed segment's file may have been reused or cut short, so the read only counts if the segment is still live.
+        // A freed segment's file may have been reused or cut short, so a read only counts if the segment is live.
         match self.files.is_live(number) {
             true if is_complete => Ok(()),
             true => Err(io::ErrorKind::UnexpectedEof.into()),
