@@ -1,7 +1,6 @@
 //! A file that has lost its name, but not yet its space.
 
-use std::fs::File;
-use std::os::unix::fs::MetadataExt;
+use std::fs::{File, Metadata};
 
 /// The last handle of a removed file, apart from those of its readers. Dropping it frees the rest of the file at once.
 #[derive(Debug)]
@@ -13,13 +12,23 @@ impl RemovedFile {
     pub(crate) fn shrink(&self, len: u64) -> bool {
         match self.0.metadata() {
             // A file that still has a name may be part of an operator's copy of the folder, made with hard links.
-            Ok(metadata) if metadata.nlink() == 0 => {
+            Ok(metadata) if !may_have_name(&metadata) => {
                 let remaining = metadata.len().saturating_sub(len);
                 self.0.set_len(remaining).is_ok() && remaining > 0
             }
             _ => false,
         }
     }
+}
+
+#[cfg(unix)]
+fn may_have_name(metadata: &Metadata) -> bool {
+    std::os::unix::fs::MetadataExt::nlink(metadata) > 0
+}
+
+#[cfg(not(unix))]
+fn may_have_name(_metadata: &Metadata) -> bool {
+    true
 }
 
 #[cfg(test)]
