@@ -16,6 +16,7 @@
 //! in flight.
 
 use crate::buffer::Buffer;
+use crate::disk_budget::DiskBudget;
 use crate::error::LogFailure;
 use crate::medium::{FreeingPermit, ReadMode, RemovedFile};
 use crate::segment_files::SegmentFiles;
@@ -136,6 +137,16 @@ pub(crate) trait GroupStore: Send + Sync {
     /// through the page cache a short while ago.
     fn note_read(&self, _position: u64) -> bool {
         false
+    }
+
+    /// Whether the bytes at `position` were written through the page cache a short while ago.
+    fn was_cached(&self, _position: u64) -> bool {
+        false
+    }
+
+    /// What the groups leave to background jobs, if they are written to a medium.
+    fn disk_budget(&self) -> Option<Arc<DiskBudget>> {
+        None
     }
 
     /// Hints that a durable range within one segment is about to be read through the page cache.

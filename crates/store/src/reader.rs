@@ -6,7 +6,7 @@ mod status;
 
 use crate::log_core::LogCore;
 use crate::medium::ReadMode;
-use crate::read_ahead::{LOG_KEY, ReadSource, ReadTarget};
+use crate::read_ahead::{LOG_KEY, ReadSource, ReadTarget, SHIFT};
 use crate::recent::MemoryReservation;
 use crate::remote::{DataObjects, Noticeboard, WriteWaiter};
 use crate::runs::Runs;
@@ -285,7 +285,7 @@ impl LogReader {
                     .min(at / BLOCK * BLOCK + SCAN_PIECE_BYTES);
                 let mut piece = match self.core.recent.rest_of_group(at) {
                     Some(bytes) => bytes,
-                    None => self.read_in_blocks(&(at..limit))?,
+                    None => self.read_for_scan(&(at..limit))?,
                 };
                 piece.truncate((limit - at) as usize);
                 show(LogPosition(at), &piece)?;
@@ -294,6 +294,19 @@ impl LogReader {
             }
         }
         Ok(())
+    }
+
+    /// Takes a range from the page cache if the writer has left it there, and otherwise reads past the cache.
+    fn read_for_scan(&self, range: &Range<u64>) -> io::Result<Bytes> {
+        let len = (range.end - range.start) as usize;
+        if !self.core.store.was_cached(range.start) {
+            return self.read_in_blocks(range);
+        }
+        // A non-blocking read would start to load evicted pages, which a direct read would then fetch a second time.
+        let mut buffer = self.core.read_pool.take(SHIFT + len);
+        buffer.resize_for_read(SHIFT + len);
+        self.core.store.read(range.start, &mut buffer.as_mut()[SHIFT..], ReadMode::Blocking)?;
+        Ok(Bytes::from_owner(buffer).slice(SHIFT..))
     }
 
     /// Whether the first read of a range on disk bypasses the page cache. It does if the range is so old that few

@@ -27,6 +27,7 @@ mod window;
 pub(crate) use crate::segment_files::SegmentFiles;
 pub(crate) use window::{FileWindow, SegmentReader};
 
+use crate::disk_budget::DiskBudget;
 use crate::error::LogFailure;
 use crate::group_store::{
     GroupObserver, GroupSlot, GroupStore, LogProgress, MaintenanceStep, Reservation, SealedGroup,
@@ -66,6 +67,7 @@ pub(crate) struct SegmentStore {
     reserves: Reserves,
     demand: Mutex<Demand>,
     caching: Mutex<WriteCaching>,
+    budget: Arc<DiskBudget>,
 }
 
 /// How far the log was written.
@@ -100,6 +102,7 @@ impl SegmentStore {
             remnants: Mutex::default(),
             demand: Mutex::default(),
             caching: Mutex::default(),
+            budget: Arc::new(DiskBudget::new()),
         }
     }
 
@@ -248,7 +251,7 @@ impl GroupStore for SegmentStore {
     }
 
     fn submit(&self, mut group: SealedGroup, observer: Arc<dyn GroupObserver>) {
-        match self.write(&mut group) {
+        match self.budget.while_writing_log(|| self.write(&mut group)) {
             Ok(()) => observer.finished(group),
             Err(failure) => observer.failed(failure),
         }
@@ -273,6 +276,14 @@ impl GroupStore for SegmentStore {
     fn note_read(&self, position: u64) -> bool {
         let written = self.extent().written;
         self.caching.lock().note_read(position, written)
+    }
+
+    fn was_cached(&self, position: u64) -> bool {
+        self.caching.lock().covers(position)
+    }
+
+    fn disk_budget(&self) -> Option<Arc<DiskBudget>> {
+        Some(Arc::clone(&self.budget))
     }
 
     fn will_need(&self, range: Range<u64>) {

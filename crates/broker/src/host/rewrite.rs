@@ -46,8 +46,6 @@ use running::RunningJob;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// From this level of the tail on, in thousandths, a flush does not yield to the log. Throttling begins at 750.
-const HURRY_LEVEL: u64 = 625;
 /// The least time between two updates of the debt metrics while jobs are running.
 const DEBT_INTERVAL: Millis = Millis(1000);
 
@@ -121,7 +119,7 @@ impl Rewriter {
     /// Starts the jobs that are due. Returns false if the planner had nothing to do, so that its pins are unchanged.
     pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log, conditions: Conditions) -> bool {
         let tail = Tail::of(shard.partitions(), conditions.end);
-        self.pace.set_hurried(self.planner.tail_bound().level(tail) > HURRY_LEVEL);
+        self.pace.follow_tail(now, self.planner.tail_bound().level(tail), self.planner.is_flushing());
         self.metrics.tail_bytes.set(tail.bytes);
         self.metrics.tail_batches.set(tail.batches);
         self.metrics.adopted_bytes.set(shard.partitions().adopted_bytes());

@@ -1,10 +1,12 @@
 //! The status of a log: its free space, its leadership, and how far its copies are behind.
 
 use super::LogReader;
+use crate::disk_budget::DiskBudget;
 use crate::remote::CopyBacklog;
 use crate::stats::LogStats;
 use ottla_types::LogPosition;
 use std::io;
+use std::sync::Arc;
 
 impl LogReader {
     /// Bytes that can still be written to the medium, as far as known. Makes a system call.
@@ -96,6 +98,11 @@ impl LogReader {
     /// How long the oldest write has been waiting for the WAL. `None` unless this node is a leader with a WAL.
     pub fn wal_stall(&self) -> Option<std::time::Duration> {
         self.core.bundler().and(self.core.slot_store()).map(|store| store.stall())
+    }
+
+    /// What the log leaves of its disk to background jobs. `None` if the runs are in a bucket.
+    pub fn disk_budget(&self) -> Option<Arc<DiskBudget>> {
+        if self.core.remote.is_some() { None } else { self.core.store.disk_budget() }
     }
 
     /// Statistics since the log was opened.

@@ -1,6 +1,7 @@
 //! The reads of jobs: large, several at a time, and past the caches that consumers use.
 
 use crate::buffer::Pool;
+use crate::disk_budget::DiskBudget;
 use crate::runs::error::RunError;
 use crate::runs::open_run::OpenRun;
 use bytes::Bytes;
@@ -103,6 +104,7 @@ impl Chunk {
 pub(crate) struct BulkReader {
     pub(crate) requests: Requests,
     pub(crate) memory_bytes: u64,
+    pub(crate) budget: Option<Arc<DiskBudget>>,
     /// In the log's pool, one window would displace the buffers of all consumers.
     pool: Arc<Pool>,
 }
@@ -112,7 +114,12 @@ impl BulkReader {
         let memory_bytes = memory_bytes.clamp(BLOCK, 1 << 30);
         // The pool rounds a size up by at most a half.
         let kept_bytes = memory_bytes as usize / 2 * 3;
-        BulkReader { requests, memory_bytes, pool: Pool::with_huge_pages(kept_bytes, kept_bytes) }
+        BulkReader {
+            requests,
+            memory_bytes,
+            budget: None,
+            pool: Pool::with_huge_pages(kept_bytes, kept_bytes),
+        }
     }
 
     /// The largest gap between two parts that is read with them. Gaps take memory too.
@@ -146,8 +153,13 @@ impl BulkReader {
                 pieces.push((*run, piece, offset));
             }
         }
-        let mut results =
-            self.requests.send(pieces, |(run, piece, offset)| run.fill(piece, offset)).into_iter();
+        let results = self.requests.send(pieces, |(run, piece, offset)| {
+            if let Some(budget) = &self.budget {
+                budget.spend(piece.len() as u64);
+            }
+            run.fill(piece, offset)
+        });
+        let mut results = results.into_iter();
         let mut all = Bytes::from_owner(buffer);
         let mut chunks = Vec::with_capacity(ranges.len());
         for (_, range) in ranges {

@@ -8,6 +8,7 @@
 //! error always belongs to the part for which it is returned.
 
 use crate::buffer::Pool;
+use crate::disk_budget::DiskBudget;
 use crate::runs::bulk::{BulkReader, Chunk};
 use crate::runs::error::RunError;
 use crate::runs::files::RunFiles;
@@ -83,6 +84,13 @@ impl PartsScan {
             index: 0,
             scan: None,
         }
+    }
+
+    /// Makes each read wait for its share of a budget, if there is one.
+    #[must_use]
+    pub fn with_budget(mut self, budget: Option<Arc<DiskBudget>>) -> PartsScan {
+        self.reader.budget = budget;
+        self
     }
 
     /// The next batch of part `index`; none after its last one. The index may skip parts, but must not decrease.

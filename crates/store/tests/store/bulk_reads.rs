@@ -101,6 +101,21 @@ fn a_scan_that_is_not_parallel_sends_all_requests_from_the_callers_thread() {
 }
 
 #[test]
+fn the_parallel_reads_of_a_scan_wait_for_a_flush_that_is_behind() {
+    assert!(on_bucket(&MemoryBucket::new(1)).reader().disk_budget().is_none());
+    let log = on_disk(&FaultMedium::new(1));
+    let batches = Vec::from_iter((0..7).map(|base| (base, 1, 1000, 1 << 20)));
+    let parts = write(&log.runs(), 1, &[batches]).unwrap();
+    let budget = log.reader().disk_budget().unwrap();
+    budget.prefer_flush(true);
+    let begun = std::time::Instant::now();
+    let mut scan = log.runs().scan_parts(parts, 16 << 20, true).with_budget(Some(budget));
+    assert_eq!(drain(|| scan.next_batch(0)).unwrap().len(), 7);
+    // This flush makes no progress, which leaves the scan 2 MiB every 200 ms.
+    assert!(begun.elapsed().as_millis() >= 400);
+}
+
+#[test]
 fn only_the_parts_that_damage_concerns_get_an_error() {
     let medium = FaultMedium::new(1);
     let log = on_disk(&medium);

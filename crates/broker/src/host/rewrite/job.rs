@@ -51,7 +51,7 @@ pub(super) struct Job {
 impl Job {
     /// Reads parts in large ranges, several at a time.
     pub(super) fn scan(&self, parts: Vec<RunPart>) -> PartsScan {
-        self.runs.scan_parts(parts, self.buffer, !self.reader.is_driven())
+        self.runs.scan_parts(parts, self.buffer, !self.reader.is_driven()).with_budget(self.pace.budget())
     }
 }
 

@@ -1,35 +1,54 @@
-//! The pace of a job: it yields to the log, because producers wait for the log's syncs.
+//! The pace of jobs. Producers wait for the log's syncs, and for the flush once the tail is full, so other jobs yield
+//! to both.
 
 use super::error::JobError;
-use ottla_store::{IoBackoff, LogReader};
+use ottla_store::{DiskBudget, IoBackoff, LogReader};
+use ottla_types::Millis;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 /// Bytes between two checks of the log.
 const STEP: u64 = 1 << 20;
-/// The longest pause.
+/// With a bucket: the longest pause.
 const LONGEST: Duration = Duration::from_millis(64);
-/// The least pause of other jobs while the flush is behind. They slow down to 100 MB/s at most, but never stop.
+/// With a bucket: the least pause of other jobs while the flush is hurried. They slow down to 100 MB/s at most.
 const PAUSE_FOR_FLUSH: Duration = Duration::from_millis(10);
+/// Above this level of the tail, in thousandths, a running flush is behind. That of a busy log begins at 250.
+const BEHIND_LEVEL: u64 = 375;
+/// Above this level, a flush uses several threads and never pauses. Throttling begins at 750.
+const HURRY_LEVEL: u64 = 625;
+/// A flush that stays behind for this long faces more than the disk can take. Preferring it any longer would only
+/// admit more records while the other jobs' work piles up.
+const MAX_PREFERENCE: Millis = Millis(60_000);
+
+/// How jobs make way for more urgent work.
+#[derive(Clone)]
+enum Yielding {
+    /// Nothing else runs during a step.
+    Never,
+    /// Their requests share a queue with those of the log.
+    Disk(Arc<DiskBudget>),
+    /// A bucket serves requests side by side, so only the latency of the log shows whether they compete.
+    Bucket(IoBackoff),
+}
 
 /// What all jobs share.
 pub(super) struct Pace {
     reader: LogReader,
-    threads: bool,
     stopped: Arc<AtomicBool>,
     hurried: Arc<AtomicBool>,
-    backoff: IoBackoff,
+    yielding: Yielding,
+    preference: FlushPreference,
 }
 
 /// The pace of one thread of a job.
 #[derive(Clone)]
 pub(super) struct Steps {
     reader: LogReader,
-    threads: bool,
     stopped: Arc<AtomicBool>,
     hurried: Arc<AtomicBool>,
-    backoff: IoBackoff,
+    yielding: Yielding,
     bytes: u64,
     /// Producers wait for this job when the tail is full.
     is_flush: bool,
@@ -37,13 +56,19 @@ pub(super) struct Steps {
 
 impl Pace {
     pub(super) fn new(reader: LogReader, threads: bool) -> Pace {
-        let backoff = IoBackoff::new(reader.stats().syncs.view(), LONGEST);
-        Pace { reader, threads, stopped: Arc::default(), hurried: Arc::default(), backoff }
+        let yielding = match reader.disk_budget() {
+            _ if !threads => Yielding::Never,
+            Some(budget) => Yielding::Disk(budget),
+            None => Yielding::Bucket(IoBackoff::new(reader.stats().syncs.view(), LONGEST)),
+        };
+        let preference = FlushPreference::default();
+        Pace { reader, stopped: Arc::default(), hurried: Arc::default(), yielding, preference }
     }
 
     /// Jobs end at their next step.
     pub(super) fn stop(&self) {
         self.stopped.store(true, Relaxed);
+        self.prefer_flush(false);
     }
 
     /// The tail is so full that a flush does not yield.
@@ -51,15 +76,32 @@ impl Pace {
         self.hurried.store(hurried, Relaxed);
     }
 
+    /// Adapts the pace to the level of the tail, in thousandths of its limit.
+    pub(super) fn follow_tail(&mut self, now: Millis, level: u64, is_flushing: bool) {
+        self.set_hurried(level > HURRY_LEVEL);
+        let was_active = self.preference.is_active;
+        self.preference.update(now, level, is_flushing);
+        if self.preference.is_active != was_active {
+            self.prefer_flush(self.preference.is_active);
+        }
+    }
+
+    fn prefer_flush(&self, is_preferred: bool) {
+        if let Yielding::Disk(budget) = &self.yielding {
+            budget.prefer_flush(is_preferred);
+        }
+    }
+
     /// The pace of a job that begins now.
     pub(super) fn begin(&mut self, is_flush: bool) -> Steps {
-        self.backoff.begin(self.reader.stats().syncs.view());
+        if let Yielding::Bucket(backoff) = &mut self.yielding {
+            backoff.begin(self.reader.stats().syncs.view());
+        }
         Steps {
             reader: self.reader.clone(),
-            threads: self.threads,
             stopped: Arc::clone(&self.stopped),
             hurried: Arc::clone(&self.hurried),
-            backoff: self.backoff.clone(),
+            yielding: self.yielding.clone(),
             bytes: 0,
             is_flush,
         }
@@ -67,7 +109,7 @@ impl Pace {
 }
 
 impl Steps {
-    /// Notes that `bytes` were read or written. Pauses if the log's syncs have become slow.
+    /// Notes that `bytes` were read or written, and pauses if more urgent work needs the storage.
     ///
     /// # Errors
     /// The broker stops.
@@ -76,13 +118,28 @@ impl Steps {
         if self.bytes < STEP {
             return Ok(());
         }
-        self.bytes = 0;
+        let bytes = std::mem::take(&mut self.bytes);
         self.check()?;
-        if self.threads && !self.is_hurried() {
-            let for_flush = if self.hurried.load(Relaxed) { PAUSE_FOR_FLUSH } else { Duration::ZERO };
-            std::thread::sleep(self.backoff.pause(self.reader.stats().syncs.view()).max(for_flush));
+        let is_flush_hurried = self.hurried.load(Relaxed);
+        match &mut self.yielding {
+            Yielding::Never => {}
+            Yielding::Disk(budget) if self.is_flush => budget.note_flushed(bytes),
+            Yielding::Disk(budget) => budget.spend(bytes),
+            Yielding::Bucket(_) if self.is_flush && is_flush_hurried => {}
+            Yielding::Bucket(backoff) => {
+                let for_flush = if is_flush_hurried { PAUSE_FOR_FLUSH } else { Duration::ZERO };
+                std::thread::sleep(backoff.pause(self.reader.stats().syncs.view()).max(for_flush));
+            }
         }
         Ok(())
+    }
+
+    /// The budget for the reads of a scan, which run ahead of the job's steps.
+    pub(super) fn budget(&self) -> Option<Arc<DiskBudget>> {
+        match &self.yielding {
+            Yielding::Disk(budget) if !self.is_flush => Some(Arc::clone(budget)),
+            _ => None,
+        }
     }
 
     /// Whether this is a flush, and producers are throttled or soon will be.
@@ -96,5 +153,47 @@ impl Steps {
             return Err(JobError::Stopped);
         }
         Ok(())
+    }
+}
+
+/// Decides when the flush gets a disk ahead of the other jobs.
+#[derive(Default)]
+struct FlushPreference {
+    behind_since: Option<Millis>,
+    is_active: bool,
+}
+
+impl FlushPreference {
+    fn update(&mut self, now: Millis, level: u64, is_flushing: bool) {
+        if level <= BEHIND_LEVEL {
+            self.behind_since = None;
+        } else if is_flushing {
+            self.behind_since.get_or_insert(now);
+        }
+        self.is_active =
+            is_flushing && self.behind_since.is_some_and(|since| now.since(since) < MAX_PREFERENCE);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flush_is_preferred_for_the_first_minute_in_which_it_is_behind() {
+        let mut preference = FlushPreference::default();
+        for (seconds, level, is_flushing, expected, situation) in [
+            (0, 300, true, false, "it keeps up"),
+            (1, 450, false, false, "a quiet log is not due yet"),
+            (100, 500, true, true, "it begins late"),
+            (130, 800, false, false, "between two jobs"),
+            (159, 800, true, true, "still behind"),
+            (160, 800, true, false, "a lasting overload"),
+            (170, 300, true, false, "it has caught up"),
+            (171, 400, true, true, "behind again"),
+        ] {
+            preference.update(Millis(seconds * 1000), level, is_flushing);
+            assert_eq!(preference.is_active, expected, "{situation}");
+        }
     }
 }

@@ -1,0 +1,209 @@
+//! Limits how much of a disk the jobs that can wait take from the work that producers wait for.
+//!
+//! A device serves its queue roughly in order, so every request of a merge or a compaction delays the log's next sync.
+//! These jobs therefore spend from one budget, which the more urgent work refills as it progresses: normally the log,
+//! and the flush while that is behind. This needs no estimate of the device's speed. A device with time to spare
+//! finishes the urgent work sooner, and so refills the budget more often.
+
+use ottla_sync::{Condvar, Mutex};
+use std::time::{Duration, Instant};
+
+/// The full budget. It is half of the largest group, so a log that is behind gets twice as much as the jobs.
+const FULL_BYTES: i64 = 2 << 20;
+/// A flush that is behind moves this many bytes for each byte of the other jobs.
+const FLUSH_WEIGHT: u64 = 4;
+/// How often the budget is refilled while there is no urgent work.
+const IDLE_REFILL: Duration = Duration::from_millis(1);
+/// How often it is refilled while the urgent work makes no progress, so that jobs never stop.
+const STALLED_REFILL: Duration = Duration::from_millis(200);
+
+/// The bytes that all background jobs except the flush may still read or write.
+#[derive(Debug)]
+pub struct DiskBudget {
+    account: Mutex<Account>,
+    refilled: Condvar,
+    /// Threads queue here, so that the log's writer never has more than one to wake.
+    queue: Mutex<()>,
+}
+
+impl DiskBudget {
+    pub(crate) fn new() -> DiskBudget {
+        DiskBudget {
+            account: Mutex::new(Account::new(Instant::now())),
+            refilled: Condvar::new(),
+            queue: Mutex::new(()),
+        }
+    }
+
+    /// Blocks until a job may read or write `bytes`.
+    pub fn spend(&self, bytes: u64) {
+        let _first_in_queue = self.queue.lock();
+        let mut account = self.account.lock();
+        while let Err(wait) = account.try_spend(bytes, Instant::now()) {
+            account.has_waiter = true;
+            account = self.refilled.wait_timeout(account, wait).0;
+            account.has_waiter = false;
+        }
+    }
+
+    /// Sets whether the progress of the flush refills the budget, instead of that of the log.
+    pub fn prefer_flush(&self, is_preferred: bool) {
+        self.update(|account| account.prefers_flush = is_preferred);
+    }
+
+    /// Notes that the flush has read or written `bytes`.
+    pub fn note_flushed(&self, bytes: u64) {
+        self.update(|account| account.note_flushed(bytes, Instant::now()));
+    }
+
+    /// Runs `write`, which stores one group of the log.
+    pub(crate) fn while_writing_log<T>(&self, write: impl FnOnce() -> T) -> T {
+        self.account.lock().is_log_writing = true;
+        let outcome = write();
+        self.update(|account| account.end_log_write(Instant::now()));
+        outcome
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Account)) {
+        let mut account = self.account.lock();
+        change(&mut account);
+        if account.has_waiter {
+            self.refilled.notify_one();
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Account {
+    /// Negative after a request that was larger than the rest of the budget.
+    balance_bytes: i64,
+    last_refill: Instant,
+    is_log_writing: bool,
+    prefers_flush: bool,
+    has_waiter: bool,
+}
+
+impl Account {
+    fn new(now: Instant) -> Account {
+        Account {
+            balance_bytes: FULL_BYTES,
+            last_refill: now,
+            is_log_writing: false,
+            prefers_flush: false,
+            has_waiter: false,
+        }
+    }
+
+    /// Fails with the time after which the caller should try again, unless the account changes earlier.
+    fn try_spend(&mut self, bytes: u64, now: Instant) -> Result<(), Duration> {
+        let interval = if self.is_log_writing || self.prefers_flush { STALLED_REFILL } else { IDLE_REFILL };
+        if self.last_refill + interval <= now {
+            self.refill(FULL_BYTES, now);
+        }
+        if self.balance_bytes <= 0 {
+            return Err(self.last_refill + interval - now);
+        }
+        self.balance_bytes = self.balance_bytes.saturating_sub_unsigned(bytes);
+        Ok(())
+    }
+
+    fn end_log_write(&mut self, now: Instant) {
+        self.is_log_writing = false;
+        if !self.prefers_flush {
+            self.refill(FULL_BYTES, now);
+        }
+    }
+
+    fn note_flushed(&mut self, bytes: u64, now: Instant) {
+        if self.prefers_flush {
+            self.refill((bytes / FLUSH_WEIGHT).cast_signed(), now);
+        }
+    }
+
+    fn refill(&mut self, bytes: i64, now: Instant) {
+        self.balance_bytes = FULL_BYTES.min(self.balance_bytes + bytes);
+        self.last_refill = now;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    /// How many requests of 1 MiB may begin at this instant.
+    fn admitted(account: &mut Account, now: Instant) -> usize {
+        (0..100).take_while(|_| account.try_spend(MIB, now).is_ok()).count()
+    }
+
+    #[test]
+    fn jobs_move_two_mebibytes_per_group_and_cannot_save_them_up() {
+        let now = Instant::now();
+        let mut account = Account::new(now);
+        for _ in 0..10 {
+            account.end_log_write(now);
+        }
+        account.is_log_writing = true;
+        assert_eq!(admitted(&mut account, now), 2);
+        let later = now + STALLED_REFILL / 2;
+        account.note_flushed(8 * MIB, later);
+        assert_eq!(admitted(&mut account, later), 0);
+        account.end_log_write(later);
+        assert_eq!(admitted(&mut account, later), 2);
+    }
+
+    #[test]
+    fn a_preferred_flush_leaves_jobs_a_quarter_of_its_bytes_even_if_the_log_is_idle() {
+        let mut now = Instant::now();
+        let mut account = Account { balance_bytes: 0, prefers_flush: true, ..Account::new(now) };
+        let mut total = 0;
+        for _ in 0..128 {
+            account.note_flushed(MIB, now);
+            account.end_log_write(now);
+            now += 10 * IDLE_REFILL;
+            total += admitted(&mut account, now);
+        }
+        assert_eq!(total, 32);
+    }
+
+    #[test]
+    fn jobs_continue_when_the_urgent_work_is_absent_or_stuck() {
+        let now = Instant::now();
+        let empty = || Account { balance_bytes: 0, ..Account::new(now) };
+        for (mut account, wait) in [
+            (empty(), IDLE_REFILL),
+            (Account { is_log_writing: true, ..empty() }, STALLED_REFILL),
+            (Account { prefers_flush: true, ..empty() }, STALLED_REFILL),
+        ] {
+            assert_eq!(account.try_spend(MIB, now), Err(wait));
+            assert_eq!(admitted(&mut account, now + wait), 2);
+        }
+    }
+
+    #[test]
+    fn a_request_beyond_the_budget_is_paid_off_afterwards() {
+        let now = Instant::now();
+        let mut account = Account::new(now);
+        assert_eq!(account.try_spend(7 * MIB, now), Ok(()));
+        let after_each_group = [(); 4].map(|()| {
+            account.end_log_write(now);
+            admitted(&mut account, now)
+        });
+        assert_eq!(after_each_group, [0, 0, 1, 2]);
+    }
+
+    #[test]
+    fn threads_share_one_budget_while_a_group_is_written() {
+        let begun = Instant::now();
+        let budget = DiskBudget::new();
+        budget.while_writing_log(|| {
+            std::thread::scope(|scope| {
+                for _ in 0..5 {
+                    scope.spawn(|| budget.spend(MIB));
+                }
+            });
+        });
+        assert!(begun.elapsed() >= 2 * STALLED_REFILL);
+    }
+}
