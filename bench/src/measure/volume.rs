@@ -1,7 +1,7 @@
 //! Stock clients on a broker whose data lies on a throttled volume. The cases with a backlog share one broker.
 
 mod bucket;
-mod device;
+mod traffic;
 
 use super::worker::Worker;
 use crate::brokers::{self, Broker};
@@ -9,12 +9,13 @@ use crate::figures::Sample;
 use crate::sides::Side;
 use crate::work::VolumeWork;
 use crate::{programs, system};
-use device::{Device, Traffic};
 use ottla_harness::launch::kafka;
 use ottla_harness::process;
+use ottla_harness::throttled_volume::Device;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
+use traffic::Traffic;
 
 /// The sizes below are multiples of `--megabytes`.
 const PRODUCED: u64 = 20;
@@ -167,7 +168,7 @@ impl Deployment {
     fn traffic(&self) -> Result<Traffic, String> {
         rustix::fs::sync();
         match &self.device {
-            Some(device) => device.traffic(),
+            Some(device) => Traffic::of_device(device),
             None => Traffic::of_process(self.broker.id()),
         }
     }

@@ -36,6 +36,7 @@ mod sim;
 mod soak;
 mod streams;
 mod takeovers;
+pub mod throttled_volume;
 mod tls;
 mod tools;
 mod torn;

@@ -1,7 +1,7 @@
 //! `cargo xtask soak`: a mixed workload that runs until merges, retention and compaction have all happened repeatedly.
 //! The clients in e2e/soak verify the records. This driver runs the brokers, takes samples and judges them.
 
-use crate::files;
+use crate::{files, process};
 use clients::Clients;
 use deployment::{Deployment, Target};
 use kills::Killer;
@@ -48,12 +48,21 @@ pub struct Options {
     /// Give Ottla small limits, and `kill -9` it during its jobs. Latency and memory are not judged.
     #[arg(long)]
     kill: bool,
-    /// The output folder in target/soak [default: the value of --against, plus -kill with --kill].
+    /// Put the data on a volume that is limited to 125 MB/s and 3,000 operations per second. This needs root.
+    #[arg(long, requires = "rate")]
+    throttled: bool,
+    /// The output folder in target/soak [default: the value of --against, plus -throttled and -kill].
     #[arg(long, value_parser = folder_name)]
     name: Option<String>,
 }
 
 impl Options {
+    fn case_name(&self) -> String {
+        let throttled = if self.throttled { "-throttled" } else { "" };
+        let kill = if self.kill { "-kill" } else { "" };
+        format!("{}{throttled}{kill}", self.against.name())
+    }
+
     fn min_seconds(&self) -> f64 {
         60.0 * self.minutes.unwrap_or(if self.kill { 3.0 } else { 30.0 })
     }
@@ -85,8 +94,13 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if options.rate.is_some_and(|rate| !rate.is_finite() || rate <= 0.0) {
         return Err("--rate must be above 0".to_owned());
     }
-    let case = format!("{}{}", options.against.name(), if options.kill { "-kill" } else { "" });
-    let folder = files::fresh_folder(&format!("soak/{}", options.name.as_ref().unwrap_or(&case)))?;
+    if options.throttled && options.against == Target::Cluster {
+        return Err("--throttled needs a broker with a data directory".to_owned());
+    }
+    let case = options.case_name();
+    let name = format!("soak/{}", options.name.as_ref().unwrap_or(&case));
+    Deployment::remove_leftover_volume(&process::root().join("target").join(&name));
+    let folder = files::fresh_folder(&name)?;
     let soak = Soak { options, program: clients::build(&folder)? };
     let rate = match options.rate.or(options.kill.then_some(8.0)) {
         Some(rate) => rate * MB,

@@ -1,17 +1,21 @@
 //! The brokers of a soak, and what they use of the machine.
 
-use super::Options;
 use super::metrics::Metrics;
 use super::sample::Brokers;
+use super::{GB, Options};
 use crate::files;
 use crate::launch::cluster::Cluster;
 use crate::launch::store::Store;
 use crate::launch::{Node, Program, Storage};
 use crate::process::{Guard, ReservedPort};
+use crate::throttled_volume::Device;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
+
+/// The folder of a broker that is not part of a cluster.
+const SINGLE_NODE: &str = "node-1";
 
 /// With these, every kind of job runs many times within three minutes.
 const SMALL_LIMITS: [(&str, u64); 7] = [
@@ -74,6 +78,7 @@ pub(super) struct Deployment {
     pub(super) metrics: Metrics,
     pub(super) kills: usize,
     store: Option<DelayedStore>,
+    volume: Option<Device>,
     data: PathBuf,
 }
 
@@ -86,6 +91,7 @@ impl Deployment {
             metrics: Metrics::default(),
             kills: 0,
             store: None,
+            volume: None,
             data: folder.join("store"),
         };
         if options.against == Target::Cluster {
@@ -93,8 +99,13 @@ impl Deployment {
             deployment.nodes = nodes;
             deployment.store = Some(DelayedStore::start(clients, store)?);
         } else {
-            let node = Node::new(program, folder.join("node-1"))?;
+            let node = Node::new(program, folder.join(SINGLE_NODE))?;
             deployment.data = node.data();
+            if options.throttled {
+                // With room to spare, because a broker behaves differently on a nearly full disk.
+                let bytes = 1.5 * options.max_space_gigabytes * GB;
+                deployment.volume = Some(Device::mount(&node.data(), bytes as u64)?);
+            }
             deployment.nodes.push(node);
         }
         for node in &mut deployment.nodes {
@@ -115,6 +126,11 @@ impl Deployment {
             node.start()?;
         }
         Ok(deployment)
+    }
+
+    /// Unmounts the volume that an interrupted soak has left in its folder.
+    pub(super) fn remove_leftover_volume(folder: &Path) {
+        Device::remove_leftover(&folder.join(SINGLE_NODE).join("data"));
     }
 
     pub(super) fn bootstrap(&self) -> String {
@@ -148,6 +164,7 @@ impl Drop for Deployment {
     fn drop(&mut self) {
         self.nodes.iter_mut().rev().for_each(Node::kill);
         self.store = None;
+        self.volume = None;
         if let Err(error) = files::remove_folder(&self.data) {
             eprintln!("{error}");
         }

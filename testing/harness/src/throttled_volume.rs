@@ -1,8 +1,6 @@
-//! A loop device with the limits of a cloud's default volume, and the counters of its traffic.
+//! A loop device with the limits of a cloud's default volume.
 
-use crate::figures::Sample;
-use crate::system;
-use ottla_harness::{files, process};
+use crate::{files, process};
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -14,20 +12,17 @@ const BYTES_PER_SECOND: u64 = 125_000_000;
 const OPERATIONS_PER_SECOND: u64 = 3000;
 /// The root of version 1 of the controller. Unlike a group of the broker's own, it also limits the kernel's writeback.
 const CONTROLLER: &str = "/sys/fs/cgroup/blkio";
-/// The unit of /sys/dev/block/*/stat, whatever the device's own sectors are.
-const SECTOR_BYTES: f64 = 512.0;
 const COMMAND_LIMIT: Duration = Duration::from_secs(300);
 
 /// A file system on a throttled device. It is removed with its content when this is dropped.
-pub(super) struct Device {
+pub struct Device {
     mount_point: PathBuf,
-    /// `MAJOR:MINOR`.
     number: String,
 }
 
 impl Device {
     /// Mounts an empty ext4 of this size. That needs root.
-    pub(super) fn mount(mount_point: &Path, bytes: u64) -> Result<Device, String> {
+    pub fn mount(mount_point: &Path, bytes: u64) -> Result<Device, String> {
         // The limits of a group don't apply to the groups below it.
         if !files::read("/proc/self/cgroup".as_ref())?.lines().any(|line| line.ends_with(":blkio:/")) {
             return Err(
@@ -55,7 +50,7 @@ impl Device {
     }
 
     /// Removes the device that an interrupted run has left at this folder.
-    pub(super) fn remove_leftover(mount_point: &Path) {
+    pub fn remove_leftover(mount_point: &Path) {
         drop(Device::at(mount_point));
     }
 
@@ -82,9 +77,9 @@ impl Device {
         Ok(())
     }
 
-    pub(super) fn traffic(&self) -> Result<Traffic, String> {
-        let path = format!("/sys/dev/block/{}/stat", self.number);
-        Traffic::parse(&files::read(path.as_ref())?).ok_or_else(|| format!("{path} has no counters"))
+    /// The device's number, as `MAJOR:MINOR`.
+    pub fn number(&self) -> &str {
+        &self.number
     }
 }
 
@@ -109,61 +104,9 @@ fn run(command: &mut Command) -> Result<String, String> {
     process::output(command, COMMAND_LIMIT)
 }
 
-/// What has been read from storage and written to it so far.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Traffic {
-    read: f64,
-    written: f64,
-    /// Known only for a device.
-    operations: Option<f64>,
-}
-
-impl Traffic {
-    /// The traffic that Linux attributes to a process. It lacks the file system's journal.
-    pub(super) fn of_process(process: u32) -> Result<Traffic, String> {
-        let (read, written) = system::storage_bytes(process)?;
-        Ok(Traffic { read, written, operations: None })
-    }
-
-    fn parse(stat: &str) -> Option<Traffic> {
-        let numbers: Vec<f64> = stat.split_whitespace().map_while(|word| word.parse().ok()).collect();
-        let [reads, _merged, read_sectors, _millis, writes, _, written_sectors, ..] = numbers[..] else {
-            return None;
-        };
-        Some(Traffic {
-            read: read_sectors * SECTOR_BYTES,
-            written: written_sectors * SECTOR_BYTES,
-            operations: Some(reads + writes),
-        })
-    }
-
-    pub(super) fn bytes(self) -> f64 {
-        self.read + self.written
-    }
-
-    /// Adds the traffic since `before` to a sample.
-    pub(super) fn add_since(self, before: Traffic, sample: &mut Sample) {
-        let read = self.read - before.read;
-        let written = self.written - before.written;
-        sample.add("device_read", read);
-        sample.add("device_written", written);
-        sample.add("device_bytes", read + written);
-        if let Some((after, before)) = self.operations.zip(before.operations) {
-            sample.add("operations", after - before);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_counters_of_a_device_are_sectors_and_completed_requests() {
-        let traffic = Traffic::parse("  10 3 80 7  20 5 400 9 0 12 16 0 0 0 0 6 1\n");
-        assert_eq!(traffic, Some(Traffic { read: 40_960.0, written: 204_800.0, operations: Some(30.0) }));
-        assert_eq!(Traffic::parse("10 3 80"), None);
-    }
 
     #[test]
     fn an_ordinary_folder_is_no_leftover() {
