@@ -28,6 +28,8 @@ use std::sync::Arc;
 pub(crate) const KEPT: usize = 2;
 /// The next snapshot may be this many times as large as the last one: that much space is kept free for it.
 pub(crate) const NEXT_SIZES: u64 = 2;
+/// Bytes between two syncs. A snapshot goes through the page cache, and the log queues behind all that a sync writes.
+const SYNC_INTERVAL: u64 = 4 << 20;
 
 /// Writes snapshots of the state, from any thread, one at a time.
 #[derive(Clone)]
@@ -241,7 +243,11 @@ impl SnapshotWriter {
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), SnapshotFailure> {
         self.blob.append(bytes).map_err(|source| self.failure(source))?;
+        let next_sync = (self.size + 1).next_multiple_of(SYNC_INTERVAL);
         self.size += bytes.len() as u64;
+        if self.size >= next_sync {
+            self.blob.sync().map_err(|source| self.failure(source))?;
+        }
         Ok(())
     }
 

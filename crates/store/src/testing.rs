@@ -2,8 +2,10 @@
 //! damaged at any step. All random choices follow from a seed.
 
 mod fault_points;
+mod sync_load;
 
 pub use fault_points::NameEvent;
+pub use sync_load::SyncLoad;
 
 use crate::medium::{FreeingPermit, Medium, MediumFile, not_found};
 use fault_points::FaultPoint;
@@ -51,6 +53,7 @@ struct MediumState {
     steps: u64,
     read_bytes: u64,
     cached_writes: u64,
+    largest_sync: SyncLoad,
     faults: BTreeMap<u64, Fault>,
     fault_points: Vec<FaultPoint>,
     capacity: u64,
@@ -81,6 +84,7 @@ impl FaultMedium {
             steps: 0,
             read_bytes: 0,
             cached_writes: 0,
+            largest_sync: SyncLoad::default(),
             faults: BTreeMap::new(),
             fault_points: Vec::new(),
             capacity: u64::MAX,
@@ -109,6 +113,11 @@ impl FaultMedium {
     /// The number of writes that have asked for the page cache.
     pub fn cached_writes(&self) -> u64 {
         self.state().cached_writes
+    }
+
+    /// The most that any one sync has had to write since the last call.
+    pub fn take_largest_sync(&self) -> SyncLoad {
+        std::mem::take(&mut self.state().largest_sync)
     }
 
     /// Makes call number `step` fail (counted from 1, over the life of the medium).
@@ -183,6 +192,7 @@ impl FaultMedium {
             steps: 0,
             read_bytes: 0,
             cached_writes: 0,
+            largest_sync: SyncLoad::default(),
             faults: BTreeMap::new(),
             fault_points: Vec::new(),
             capacity: state.capacity,
@@ -441,7 +451,9 @@ impl MediumFile for FaultFile {
     fn sync(&self) -> io::Result<()> {
         match self.medium.step() {
             Ok(mut state) => {
-                state.files[self.id].sync();
+                let MediumState { files, largest_sync, .. } = &mut *state;
+                largest_sync.raise_to(files[self.id].pending.keys().copied());
+                files[self.id].sync();
                 Ok(())
             }
             Err(error) => {

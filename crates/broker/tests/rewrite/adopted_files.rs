@@ -1,6 +1,6 @@
 //! Verification, backups and salvage of adopted segments, with holes and without.
 
-use crate::rewrite::world::{SEGMENT, World, at};
+use crate::rewrite::world::{SEGMENT, World, at, poll};
 use ottla_salvage::{Folder, Remaining, verify, write_folder};
 use ottla_store::testing::{Fault, FaultMedium};
 use ottla_store::{Medium, back_up};
@@ -73,6 +73,30 @@ fn holes_are_no_damage_and_survive_a_backup_and_a_salvage() {
             assert_eq!(copy.batches(at(1)), world.batches(at(1)));
         }
     }
+}
+
+#[test]
+fn a_sweep_syncs_its_holes_a_few_at_a_time() {
+    let mut world = World::new(&[("ottla.adopt.min.batch.bytes", "0")]);
+    (1..=2).for_each(|topic| world.create(topic, &[]));
+    // Each segment gets about 40 holes, with at least one whole sector between them.
+    for _ in 0..30 {
+        // The batches of a round share a group, because each group is padded to a block.
+        let mut offers = Vec::new();
+        for (topic, bytes) in [(1, 1100), (2, 100)].repeat(8) {
+            let mut offer = world.offer(topic, bytes, None);
+            assert!(poll(&mut offer).is_none());
+            offers.push(offer);
+        }
+        for offer in offers {
+            world.wait(offer).unwrap().unwrap();
+        }
+    }
+    world.run(5);
+    world.medium.take_largest_sync();
+    world.delete(2);
+    world.run(60);
+    assert_eq!(world.medium.take_largest_sync().ranges, 16);
 }
 
 #[test]

@@ -12,6 +12,10 @@ use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 
+/// A hole leaves a dirty block at each end. If one sync wrote those of a whole segment, the log would queue behind
+/// thousands of scattered writes, however slowly the holes were punched.
+const HOLES_PER_SYNC: usize = 16;
+
 /// What a sweep has found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SweepOutcome {
@@ -108,11 +112,14 @@ impl AdoptedSegments<'_> {
         proceed: &mut dyn FnMut() -> bool,
     ) -> io::Result<bool> {
         let file = self.files.segment(segment)?;
-        for range in ranges {
+        for (count, range) in (1..).zip(ranges) {
             if !proceed() {
                 return Ok(false);
             }
             file.punch(self.files.identity.geometry.offset_of(range.start), range.end - range.start)?;
+            if count % HOLES_PER_SYNC == 0 {
+                file.sync()?;
+            }
         }
         file.sync().map(|()| true)
     }

@@ -124,7 +124,9 @@ impl Blob for FileBlob {
     }
 
     fn free_range(&self, range: Range<u64>) -> io::Result<()> {
-        self.0.punch(range.start, range.end.saturating_sub(range.start))
+        self.0.punch(range.start, range.end.saturating_sub(range.start))?;
+        // Otherwise the kernel would write back the edges of all recent holes at once, ahead of the log's syncs.
+        self.0.sync()
     }
 }
 

@@ -12,6 +12,7 @@ mod log;
 mod odd_stores;
 mod run_faults;
 mod runs;
+mod sync_sizes;
 mod takeover;
 mod threads;
 mod wal;
