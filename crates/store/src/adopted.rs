@@ -9,7 +9,7 @@ mod index_file;
 pub use holes::SweepOutcome;
 
 use crate::blob::{BlobStore, Existing, FileBlobs};
-use crate::names::{index_name, segment_name};
+use crate::names::{Companion, index_name, segment_name};
 use crate::runs::RunError;
 use crate::segments::SegmentFiles;
 use index_file::IndexFile;
@@ -49,7 +49,7 @@ impl<'a> AdoptedSegments<'a> {
 
     /// Whether the segment has an index file.
     pub fn has_index(&self, segment: u64) -> bool {
-        self.files.has_companion(&index_name(segment))
+        self.files.has_companion(Companion::Index(segment))
     }
 
     /// Fails if the segment has an index already, because a state in the history may depend on that one.
@@ -69,7 +69,7 @@ impl<'a> AdoptedSegments<'a> {
             file.seal()?;
             file.publish(Existing::Keep)
         };
-        self.files.add_companion(segment, name.clone());
+        self.files.add_companion(Companion::Index(segment));
         write().map_err(medium_error(name.clone()))
     }
 

@@ -50,8 +50,8 @@ pub fn back_up(
     // A segment that the copy's log continues in must not get the index of what the original has put there.
     let is_sealed =
         |number: u64| number < identity.geometry.replay_segment(end) && listing.segments.contains(&number);
-    for (name, _) in listing.companions.iter().filter(|(_, number)| is_sealed(**number)) {
-        copier.copy(name, u64::MAX)?;
+    for companion in listing.companions.iter().filter(|companion| is_sealed(companion.segment())) {
+        copier.copy(&companion.name(), u64::MAX)?;
     }
     for &number in &listing.runs {
         copier.copy(&run_name(number), u64::MAX)?;

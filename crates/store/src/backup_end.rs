@@ -15,7 +15,7 @@ pub(crate) fn write(medium: &dyn Medium, listing: &Listing, position: u64, time:
     let names = (listing.segments.iter().copied().map(segment_name))
         .chain(listing.snapshots.iter().copied().map(snapshot_name))
         .chain(listing.manifests.iter().copied().map(manifest_name))
-        .chain(listing.companions.keys().cloned())
+        .chain(listing.companions.iter().map(|companion| companion.name()))
         .chain(listing.runs.iter().copied().map(run_name));
     let files =
         names.map(|name| medium.open(&name)?.size().map(|size| (name, size))).collect::<io::Result<_>>()?;

@@ -1,6 +1,6 @@
 //! Names of the files in a data folder, and a listing of the folder sorted by kind of file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 pub(crate) const IDENTITY: &str = "identity";
 /// An empty file that marks a data directory whose snapshots and runs are in a bucket.
@@ -45,6 +45,28 @@ pub(crate) fn holes_name(segment: u64) -> String {
     format!("holes-{segment:012}")
 }
 
+/// A file that belongs to the segment with this number, and is removed with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Companion {
+    Holes(u64),
+    Index(u64),
+}
+
+impl Companion {
+    pub(crate) fn segment(self) -> u64 {
+        match self {
+            Companion::Holes(segment) | Companion::Index(segment) => segment,
+        }
+    }
+
+    pub(crate) fn name(self) -> String {
+        match self {
+            Companion::Holes(segment) => holes_name(segment),
+            Companion::Index(segment) => index_name(segment),
+        }
+    }
+}
+
 pub(crate) fn closed_name(position: u64) -> String {
     format!("closed-{position:020}")
 }
@@ -82,8 +104,7 @@ pub(crate) struct Listing {
     pub(crate) snapshots: BTreeSet<u64>,
     pub(crate) manifests: BTreeSet<u64>,
     pub(crate) runs: BTreeSet<u64>,
-    /// The indexes and the lists of holes, each with the number of its segment.
-    pub(crate) companions: BTreeMap<String, u64>,
+    pub(crate) companions: BTreeSet<Companion>,
     pub(crate) closed_ends: BTreeSet<u64>,
     pub(crate) temporary: Vec<String>,
     pub(crate) identity: bool,
@@ -116,8 +137,10 @@ impl Listing {
                 listing.manifests.insert(found);
             } else if let Some(found) = run_number(&name) {
                 listing.runs.insert(found);
-            } else if let Some(found) = number(&name, "index-").or_else(|| number(&name, "holes-")) {
-                listing.companions.insert(name, found);
+            } else if let Some(found) = number(&name, "index-") {
+                listing.companions.insert(Companion::Index(found));
+            } else if let Some(found) = number(&name, "holes-") {
+                listing.companions.insert(Companion::Holes(found));
             } else if let Some(found) = number(&name, "closed-") {
                 listing.closed_ends.insert(found);
             }

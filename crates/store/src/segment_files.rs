@@ -11,7 +11,7 @@
 
 use crate::buffer::Pool;
 use crate::medium::{Medium, MediumFile, RemovedFile, not_found};
-use crate::names::{Listing, holes_name, index_name, segment_name, spare_name};
+use crate::names::{Companion, Listing, segment_name, spare_name};
 use ottla_disk_format::{BLOCK, Identity, SegmentHeader};
 use ottla_sync::{Mutex, MutexGuard};
 use ottla_types::debug_check;
@@ -57,10 +57,10 @@ struct SegmentTable {
     leftover: BTreeSet<u64>,
     /// Numbers in the names of spares.
     spares: BTreeSet<u64>,
-    /// The names of the indexes and the lists of holes that belong to segments in use.
-    companions: BTreeSet<String>,
+    /// The indexes and the lists of holes that belong to segments in use.
+    companions: BTreeSet<Companion>,
     /// Those whose segment is gone. A start leaves them alone, because the segment may be missing by mistake.
-    orphans: Vec<String>,
+    orphans: BTreeSet<Companion>,
 }
 
 impl SegmentTable {
@@ -80,14 +80,11 @@ impl SegmentTable {
 
 impl SegmentFiles {
     pub(crate) fn new(medium: Arc<dyn Medium>, identity: Identity, listing: &Listing) -> SegmentFiles {
-        let companions = |has_segment| {
-            let all = listing.companions.iter();
-            all.filter(move |(_, segment)| listing.segments.contains(segment) == has_segment)
-                .map(|(name, _)| name.clone())
-        };
+        let (companions, orphans) =
+            listing.companions.iter().partition(|companion| listing.segments.contains(&companion.segment()));
         let table = SegmentTable {
-            companions: companions(true).collect(),
-            orphans: companions(false).collect(),
+            companions,
+            orphans,
             live: listing.segments.iter().map(|number| (*number, None)).collect(),
             opened: VecDeque::new(),
             leftover: BTreeSet::new(),
@@ -116,22 +113,22 @@ impl SegmentFiles {
         self.table().live.contains_key(&number)
     }
 
-    pub(crate) fn has_companion(&self, name: &str) -> bool {
-        self.table().companions.contains(name)
+    pub(crate) fn has_companion(&self, companion: Companion) -> bool {
+        self.table().companions.contains(&companion)
     }
 
     /// Call this before creating a file that has to be removed with its segment.
-    pub(crate) fn add_companion(&self, segment: u64, name: String) {
+    pub(crate) fn add_companion(&self, companion: Companion) {
         let mut table = self.table();
-        debug_check!(table.live.contains_key(&segment), "{name} has no segment");
-        table.orphans.retain(|orphan| *orphan != name);
-        table.companions.insert(name);
+        debug_check!(table.live.contains_key(&companion.segment()), "{companion:?} has no segment");
+        table.orphans.remove(&companion);
+        table.companions.insert(companion);
     }
 
     /// The segments must be gone for good, because without its list a hole would look like damage.
     fn remove_orphans(&self) -> io::Result<()> {
         let orphans = std::mem::take(&mut self.table().orphans);
-        orphans.iter().try_for_each(|name| match self.medium.remove(name) {
+        orphans.iter().try_for_each(|orphan| match self.medium.remove(&orphan.name()) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,
         })
@@ -284,9 +281,12 @@ impl SegmentFiles {
         let most = self.most_spares();
         let mut table = self.table();
         // A file with holes has lost its space, and would be fragmented if it were filled again.
-        let has_holes = table.companions.contains(&holes_name(number));
-        let orphans = [index_name(number), holes_name(number)].map(|name| table.companions.take(&name));
-        table.orphans.extend(orphans.into_iter().flatten());
+        let has_holes = table.companions.contains(&Companion::Holes(number));
+        for companion in [Companion::Index(number), Companion::Holes(number)] {
+            if table.companions.remove(&companion) {
+                table.orphans.insert(companion);
+            }
+        }
         let keep = !has_holes && table.spares.len() < most && table.spares.insert(number);
         drop(table);
         let mut removed = Vec::new();

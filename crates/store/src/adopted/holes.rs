@@ -4,7 +4,7 @@
 //! follows from the index and the live parts, so a lost or wrong list cannot harm a live batch.
 
 use super::{AdoptedSegments, medium_error};
-use crate::names::{holes_name, segment_name};
+use crate::names::{Companion, holes_name, segment_name};
 use crate::runs::RunError;
 use ottla_disk_format::segment_index::{Hole, HoleList};
 use ottla_types::LogPosition;
@@ -30,7 +30,7 @@ pub struct SweepOutcome {
 impl AdoptedSegments<'_> {
     /// Whether a sweep has found dead batches in the segment, or might have before it was freed. This does not block.
     pub fn may_have_holes(&self, segment: u64) -> bool {
-        self.files.has_companion(&holes_name(segment)) || !self.files.is_live(segment)
+        self.files.has_companion(Companion::Holes(segment)) || !self.files.is_live(segment)
     }
 
     pub(crate) fn holes(&self, segment: u64) -> io::Result<HoleList> {
@@ -66,7 +66,7 @@ impl AdoptedSegments<'_> {
         let after = HoleList { is_punched: before.is_punched || !due.is_empty(), holes };
         if after != before {
             let Some(_permit) = self.files.medium.permit_freeing() else { return Ok(None) };
-            self.files.add_companion(segment, holes_name(segment));
+            self.files.add_companion(Companion::Holes(segment));
             // A file without a list may be left from a sweep that was killed before it could sync the name.
             if !due.is_empty() && before.holes.iter().all(|hole| hole.released.is_some()) {
                 self.announce_holes(segment).map_err(medium_error(holes_name(segment)))?;
