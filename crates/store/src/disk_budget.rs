@@ -17,7 +17,7 @@ const IDLE_REFILL: Duration = Duration::from_millis(1);
 /// How often it is refilled while the urgent work makes no progress, so that jobs never stop.
 const STALLED_REFILL: Duration = Duration::from_millis(200);
 
-/// The bytes that all background jobs except the flush may still read or write.
+/// The bytes that background work other than the flush may still read or write.
 #[derive(Debug)]
 pub struct DiskBudget {
     account: Mutex<Account>,

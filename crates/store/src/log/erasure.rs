@@ -61,7 +61,8 @@ impl Log {
         self.core.free_later(vec![FreeTarget::Remnants]);
     }
 
-    /// Logs a message after the storage that is waiting to be freed, which can take many seconds on a busy disk.
+    /// Logs a message after the waiting storage has been freed and its remnants overwritten, which can take many
+    /// seconds on a busy disk.
     pub fn report_when_freed(&self, message: &'static str) {
         self.core.free_later(vec![FreeTarget::Report(message)]);
     }

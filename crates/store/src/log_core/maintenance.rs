@@ -113,7 +113,14 @@ impl LogCore {
         if freeing == Maintenance::Done {
             return Ok(Maintenance::Done);
         }
-        match self.store.maintain(self)? {
+        let step = self.store.maintain(self)?;
+        if matches!(step, MaintenanceStep::Idle { .. }) {
+            let reports = std::mem::take(&mut self.lock().reports);
+            for message in reports {
+                tracing::info!("{message}");
+            }
+        }
+        match step {
             MaintenanceStep::Done => {
                 self.wake_waiters();
                 Ok(Maintenance::Done)
@@ -190,13 +197,21 @@ impl LogCore {
                 }
             }
             FreeTarget::Remnants => self.shrink(self.store.erase_remnants()?)?,
-            FreeTarget::Report(message) => tracing::info!("{message}"),
+            FreeTarget::Report(message) => self.add_report(message),
             FreeTarget::OtherObjects(needed) => {
                 self.history.lock().live_objects = Some(needed.clone());
                 self.sweep_objects();
             }
         }
         Ok(())
+    }
+
+    /// Repeated messages are merged, because a full disk can keep the store from becoming idle for a long time.
+    fn add_report(&self, message: &'static str) {
+        let mut state = self.lock();
+        if !state.reports.contains(&message) {
+            state.reports.push(message);
+        }
     }
 
     /// Frees the space of removed files, step by step.

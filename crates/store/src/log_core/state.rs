@@ -74,6 +74,8 @@ pub(crate) struct State {
     /// The last position that must be reserved soon.
     pub(crate) wanted: u64,
     pub(crate) freeing: Vec<PendingFree>,
+    /// Messages to log once the store has finished its background work, which includes overwriting remnants.
+    pub(crate) reports: Vec<&'static str>,
     /// Positions of the snapshots that are kept, newest first.
     pub(crate) snapshots: Vec<u64>,
     /// Positions of damaged snapshots, to be removed when there is a new one.

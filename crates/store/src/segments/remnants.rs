@@ -79,5 +79,7 @@ fn overwrite(store: &SegmentStore, position: u64) -> io::Result<()> {
     let written = file.write_at(zeros.as_ref(), geometry.offset_of(range.start)).and_then(|()| file.sync());
     store.preparation().zeroing = None;
     store.released.notify_all();
+    // Only after the range is released, because the writer may be waiting for it.
+    store.budget.spend(range.end - range.start);
     written.inspect(|()| store.remnants().ahead.start = range.end)
 }

@@ -10,6 +10,7 @@ mod faults;
 mod lagging_readers;
 mod log;
 mod odd_stores;
+mod remnants;
 mod run_faults;
 mod runs;
 mod sync_sizes;
