@@ -6,7 +6,7 @@ use ottla_wire::messages::CreateDelegationTokenRequest;
 use std::fs;
 use std::path::Path;
 
-/// The hash of the password `secret`, made with the command of docs/guide/security.md.
+/// The hash of the password `secret`, made with the command of docs/guide/sasl.md.
 const HASH: &str = "sha256:0123456789abcdef0123456789abcdef:\
                     0bcca54fe4bc681d31dd1922d1cf4e8e3d4548a4bcca8fd33d47cbec06fd41e0";
 

@@ -3,7 +3,7 @@
 use crate::storage::world::{Serving, World, finish, wait_until};
 use serde_json::Value;
 
-const GUIDE: &str = include_str!("../../../../docs/guide/operating.md");
+const GUIDE: &str = include_str!("../../../../docs/guide/undo.md");
 const HISTORY: &str = "--set ottla.history.ms=1h";
 const BUCKET: &str = "s3://events/s";
 
@@ -144,10 +144,9 @@ fn without_the_setting_nothing_of_a_history_is_written() {
     assert!(world.err("history data", 1).contains("has no history"));
 }
 
-/// The commands of the section, each with the lines that are printed below it.
+/// The commands of the page, each with the lines that are printed below it.
 fn guide_commands() -> Vec<(&'static str, Vec<&'static str>)> {
-    let section = GUIDE.split("\n## ").find(|section| section.starts_with("After a mistake")).unwrap();
-    let blocks = section.split("```console").skip(1).filter_map(|rest| rest.split("```").next());
+    let blocks = GUIDE.split("```console").skip(1).filter_map(|rest| rest.split("```").next());
     let commands = blocks.flat_map(|block| block.split("\n$ ottla ").skip(1)).map(str::lines);
     commands.map(|mut lines| (lines.next().unwrap(), lines.collect())).collect()
 }
