@@ -52,7 +52,8 @@ fn a_folder_is_small_at_first_and_grows_with_use() {
     world.out(&format!("produce t -b {}", broker.address), &records);
     broker.stop();
     let broker = world.serve("--data data");
-    assert!((5..=20).contains(&mebibytes()) || !is_roomy, "{} MiB", mebibytes());
+    // The segment has 16 of its 128 MiB, or 32 if a request had to wait for room, because that room counts as used.
+    assert!((5..=36).contains(&mebibytes()) || !is_roomy, "{} MiB", mebibytes());
     assert!(world.out(&format!("consume t --exit-at-end -b {}", broker.address), "") == records);
 }
 
