@@ -96,7 +96,7 @@ impl SegmentStore {
             epoch,
             stats,
             extent: Mutex::new(Extent { written: room.start, synced: room.start }),
-            preparation: Mutex::new(Preparation::new(prepared, room.end)),
+            preparation: Mutex::new(Preparation::new(prepared, &room)),
             released: Condvar::new(),
             reserver: Mutex::new(Reserver::new(options.zero_fill)),
             remnants: Mutex::default(),
@@ -408,8 +408,7 @@ impl GroupStore for SegmentStore {
         let mut reserver = self.reserver.lock();
         match reserver.step(self, log)? {
             MaintenanceStep::Done => Ok(MaintenanceStep::Done),
-            _ if remnants::step(self)? => Ok(MaintenanceStep::Done),
-            step => Ok(step),
+            step => Ok(remnants::step(self)?.unwrap_or(step)),
         }
     }
 }

@@ -1,22 +1,26 @@
 //! Erases the bytes that the file of a segment has from its earlier use. Groups overwrite most of them. Two ranges
 //! remain: the end of a segment into which no further group fitted, and everything ahead of the writer.
+//!
+//! The second range is overwritten backwards. The writer has to wait for a piece that lies in its way, and on a busy
+//! disk it is faster than the zeros. Going forwards, it would catch up and wait again for every piece.
 
 use super::reserve::{PIECE, claim};
 use super::{SegmentStore, failure};
 use crate::buffer::Pool;
 use crate::error::LogFailure;
+use crate::group_store::MaintenanceStep;
 use crate::medium::is_shortage;
 use ottla_disk_format::align_up;
 use std::io;
-use std::ops::Range;
 
 /// What is still to be erased.
 #[derive(Debug, Default)]
 pub(super) struct Remnants {
     /// The position after the last group of each segment that the writer has left.
     segment_ends: Vec<u64>,
-    /// Positions ahead of the writer. They are overwritten, because a hole would lose the reserved space.
-    ahead: Range<u64>,
+    /// The bytes between the writer and this position. They are overwritten, because a hole would lose the reserved
+    /// space.
+    ahead_end: u64,
 }
 
 impl Remnants {
@@ -25,33 +29,38 @@ impl Remnants {
     }
 
     pub(super) fn erase_up_to(&mut self, position: u64) {
-        self.ahead = 0..position;
+        self.ahead_end = position;
     }
 }
 
-/// Erases a piece. Returns false if nothing remains.
-pub(super) fn step(store: &SegmentStore) -> Result<bool, LogFailure> {
+/// Erases a piece. Returns `None` if nothing remains. A piece that fails for lack of space is kept for the next call.
+pub(super) fn step(store: &SegmentStore) -> Result<Option<MaintenanceStep>, LogFailure> {
     let mut remnants = store.remnants();
     let segment_end = remnants.segment_ends.pop();
-    let ahead = remnants.ahead.clone();
+    let ahead_end = remnants.ahead_end;
     drop(remnants);
-    let (position, outcome) = match segment_end {
-        Some(position) => (position, free_rest(store, position)),
-        None => {
-            let position = ahead.start.max(store.preparation().begun);
-            if position >= ahead.end {
-                return Ok(false);
-            }
-            (position, overwrite(store, position))
-        }
+    let geometry = store.geometry();
+    let (number, outcome) = match segment_end {
+        Some(position) => (geometry.segment_of(position), free_rest(store, position)),
+        None if ahead_end <= store.preparation().begun => return Ok(None),
+        None => (geometry.segment_of(ahead_end - 1), overwrite_before(store, ahead_end)),
     };
-    let number = store.geometry().segment_of(position);
     match outcome {
-        Err(error) if store.files.is_live(number) && !is_shortage(&error) => {
-            Err(failure(number, "erasing in", error))
+        Ok(()) => {}
+        // The segment has been freed, so nothing in it or before it lies ahead of the writer.
+        Err(_) if !store.files.is_live(number) => {
+            let mut remnants = store.remnants();
+            if remnants.ahead_end <= geometry.end_of(number) {
+                remnants.ahead_end = 0;
+            }
         }
-        _ => Ok(true),
+        Err(error) if is_shortage(&error) => {
+            store.remnants().segment_ends.extend(segment_end);
+            return Ok(Some(MaintenanceStep::OutOfSpace));
+        }
+        Err(error) => return Err(failure(number, "erasing in", error)),
     }
+    Ok(Some(MaintenanceStep::Done))
 }
 
 fn free_rest(store: &SegmentStore, position: u64) -> io::Result<()> {
@@ -64,14 +73,15 @@ fn free_rest(store: &SegmentStore, position: u64) -> io::Result<()> {
     }
 }
 
-/// Writes a piece of zeros, and notes where the next one begins. After an error, that is in the next segment.
-fn overwrite(store: &SegmentStore, position: u64) -> io::Result<()> {
+/// Writes a piece of zeros that ends at `end`, or at the end of its file, and notes where the next one ends.
+fn overwrite_before(store: &SegmentStore, end: u64) -> io::Result<()> {
     let geometry = store.geometry();
-    let number = geometry.segment_of(position);
-    store.remnants().ahead.start = geometry.end_of(number);
+    let number = geometry.segment_of(end - 1);
     let file = store.files.segment(number)?;
-    let file_end = geometry.end_of(number).min(geometry.start_of(number) + align_up(file.size()?));
-    let Some(range) = claim(store, position.max(geometry.first_group(number)), PIECE, file_end) else {
+    let end = end.min(geometry.start_of(number) + align_up(file.size()?));
+    let start = end.saturating_sub(PIECE).max(geometry.first_group(number));
+    let Some(range) = claim(store, start, PIECE, end) else {
+        store.remnants().ahead_end = geometry.start_of(number);
         return Ok(());
     };
     let mut zeros = Pool::new(0).take(PIECE as usize);
@@ -81,5 +91,5 @@ fn overwrite(store: &SegmentStore, position: u64) -> io::Result<()> {
     store.released.notify_all();
     // Only after the range is released, because the writer may be waiting for it.
     store.budget.spend(range.end - range.start);
-    written.inspect(|()| store.remnants().ahead.start = range.end)
+    written.inspect(|()| store.remnants().ahead_end = range.start)
 }

@@ -45,8 +45,10 @@ pub(super) struct Preparation {
 }
 
 impl Preparation {
-    pub(super) fn new(prepared: u64, allocated: u64) -> Preparation {
-        Preparation { prepared, allocated, out_of_space: false, low: false, zeroing: None, begun: 0 }
+    /// `room` begins at the end of the log, and is allocated.
+    pub(super) fn new(prepared: u64, room: &Range<u64>) -> Preparation {
+        let Range { start: begun, end: allocated } = *room;
+        Preparation { prepared, allocated, out_of_space: false, low: false, zeroing: None, begun }
     }
 
     pub(super) fn reservation(&self, segment: u64, position: u64) -> Reservation {

@@ -1,7 +1,7 @@
 //! Erasing what a reused segment file holds ahead of the log.
 
 use crate::common::{batch, open, quiet};
-use ottla_store::testing::FaultMedium;
+use ottla_store::testing::{Fault, FaultMedium};
 use ottla_store::{Log, Medium, Options};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -14,12 +14,8 @@ const DELETED: u8 = 0xab;
 
 #[cfg(test)]
 fn has_deleted_bytes(medium: &FaultMedium) -> bool {
-    medium.list().unwrap().iter().any(|name| {
-        let file = medium.open(name).unwrap();
-        let mut bytes = vec![0; file.size().unwrap() as usize];
-        file.read_at(&mut bytes, 0).unwrap();
-        bytes.chunks_exact(4096).any(|block| block == [DELETED; 4096])
-    })
+    let mut contents = medium.files().into_iter().map(|(name, _)| medium.contents(&name));
+    contents.any(|bytes| bytes.chunks_exact(4096).any(|block| block == [DELETED; 4096]))
 }
 
 #[cfg(test)]
@@ -102,4 +98,52 @@ fn overwriting_remnants_waits_for_a_flush_that_is_behind() {
     // This flush makes no progress, which leaves 2 MiB every 200 ms for almost 8 MiB.
     assert!(begun.elapsed().as_millis() >= 400);
     assert!(!has_deleted_bytes(&medium));
+}
+
+/// Begins an erasure, and interrupts it with a lack of space at its `call`th call of the medium. Returns false if it
+/// needs fewer calls.
+#[cfg(test)]
+fn erase_until(log: &mut Log, medium: &FaultMedium, call: u64) -> bool {
+    let step = medium.steps() + call;
+    medium.fail_at(step, Fault::NoSpace);
+    log.erase_remnants();
+    log.report_when_freed("erased");
+    log.drive();
+    medium.steps() >= step
+}
+
+#[test]
+fn an_erasure_that_runs_out_of_space_continues_before_it_is_reported() {
+    let mut interruptions = 0;
+    for call in 1.. {
+        let medium = FaultMedium::new(1);
+        let mut log = log_in_reused_segment(&medium);
+        let has_reported = Arc::new(AtomicBool::new(false));
+        let check = ReportCheck { medium: medium.clone(), has_reported: Arc::clone(&has_reported) };
+        let _subscriber = tracing::subscriber::set_default(check);
+        if !erase_until(&mut log, &medium, call) {
+            break;
+        }
+        if log.failure().is_some() {
+            // Removing the spare takes no space, so the log treats that error as damage.
+            assert!(!has_reported.load(Relaxed));
+            continue;
+        }
+        interruptions += u32::from(!has_reported.load(Relaxed));
+        log.drive();
+        assert!(has_reported.load(Relaxed), "call {call}");
+    }
+    assert!(interruptions >= 8, "{interruptions}");
+}
+
+#[test]
+fn the_bytes_that_the_writer_needs_next_are_overwritten_last() {
+    let medium = FaultMedium::new(1);
+    let mut log = log_in_reused_segment(&medium);
+    assert!(erase_until(&mut log, &medium, 20));
+    let segment = medium.contents("segment-000000000003");
+    let ahead = &segment[(log.end().0 % SEGMENT_BYTES).next_multiple_of(4096) as usize..];
+    let is_zero: Vec<bool> = ahead.chunks_exact(4096).map(|block| block == [0; 4096]).collect();
+    assert!(is_zero.is_sorted(), "old bytes lie beyond the zeros");
+    assert_eq!((is_zero.first(), is_zero.last()), (Some(&false), Some(&true)));
 }
