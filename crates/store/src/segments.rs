@@ -251,7 +251,7 @@ impl GroupStore for SegmentStore {
     }
 
     fn submit(&self, mut group: SealedGroup, observer: Arc<dyn GroupObserver>) {
-        match self.budget.while_writing_log(|| self.write(&mut group)) {
+        match self.budget.while_writing_log(group.buffer.len() as u64, || self.write(&mut group)) {
             Ok(()) => observer.finished(group),
             Err(failure) => observer.failed(failure),
         }

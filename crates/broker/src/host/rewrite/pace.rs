@@ -50,6 +50,8 @@ pub(super) struct Steps {
     hurried: Arc<AtomicBool>,
     yielding: Yielding,
     bytes: u64,
+    /// What a flush has written since it last made way for the log.
+    written_bytes: u64,
     /// Producers wait for this job when the tail is full.
     is_flush: bool,
 }
@@ -103,6 +105,7 @@ impl Pace {
             hurried: Arc::clone(&self.hurried),
             yielding: self.yielding.clone(),
             bytes: 0,
+            written_bytes: 0,
             is_flush,
         }
     }
@@ -132,6 +135,22 @@ impl Steps {
             }
         }
         Ok(())
+    }
+
+    /// Like [`Steps::step`], for bytes that were copied out of the tail. On a disk, a flush that isn't hurried also
+    /// makes way for a congested log.
+    pub(super) fn step_after_copy(&mut self, bytes: u64) -> Result<(), JobError> {
+        self.written_bytes += bytes;
+        if self.written_bytes >= STEP {
+            let written_bytes = std::mem::take(&mut self.written_bytes);
+            if let Yielding::Disk(budget) = &self.yielding
+                && self.is_flush
+                && !self.is_hurried()
+            {
+                budget.spend_on_flush(written_bytes);
+            }
+        }
+        self.step(bytes)
     }
 
     /// The budget for the reads of a scan, which run ahead of the job's steps.

@@ -96,7 +96,7 @@ impl Job {
         let StoredBatch { base_offset, last_offset, max_timestamp, appended, .. } = *batch;
         let moved = BatchToWrite { bytes, base_offset, last_offset, max_timestamp, appended };
         output.push(&mut open.part, &mut open.install, moved)?;
-        self.pace.step(bytes.len() as u64)
+        self.pace.step_after_copy(bytes.len() as u64)
     }
 }
 
