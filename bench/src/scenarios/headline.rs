@@ -27,7 +27,7 @@ pub(super) fn headline() -> Scenario {
     }
     Scenario {
         name: "headline",
-        title: "Stock clients for a minute, with both brokers at their defaults",
+        title: "Stock clients under sustained load, with both brokers at their defaults",
         method: "Producers are idempotent and write to six partitions, unless a case says otherwise. \
                  A transaction has ten records of 100 bytes and \
                  one offset. Transactions and single records have `linger.ms=0`; all other client settings are \

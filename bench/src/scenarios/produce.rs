@@ -18,7 +18,7 @@ pub(super) fn sustained() -> Scenario {
     cases.push(Case::new("16 KiB batches, 50 producers", small_batches, &[OttlaDisk]));
     Scenario {
         name: "produce-sustained",
-        title: "Large batches for a minute, while retention deletes",
+        title: "Large batches under sustained load, while retention deletes",
         method: "Each producer has its own partition and four requests in flight (five with 16 KiB). Retention keeps \
                  4 GiB of the topic and is checked every second, in Ottla and in Apache Kafka. Bytes written are \
                  `write_bytes` of `/proc/PID/io` in the measured time.",
