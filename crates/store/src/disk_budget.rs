@@ -81,8 +81,8 @@ impl DiskBudget {
 
     /// Runs `write`, which stores one group of the log with this many bytes.
     pub(crate) fn while_writing_log<T>(&self, bytes: u64, write: impl FnOnce() -> T) -> T {
-        self.account.lock().is_log_writing = true;
         let begun = Instant::now();
+        self.account.lock().writing_since = Some(begun);
         let outcome = write();
         let now = Instant::now();
         self.update(|account| {
@@ -93,6 +93,11 @@ impl DiskBudget {
             }
         });
         outcome
+    }
+
+    /// Whether the log has been waiting for a slow group at some point since `begun`.
+    pub(crate) fn was_log_slow_since(&self, begun: Instant) -> bool {
+        self.account.lock().was_log_slow_since(begun, Instant::now())
     }
 
     fn update(&self, change: impl FnOnce(&mut Account)) {
@@ -109,7 +114,8 @@ struct Account {
     /// Negative after a request that was larger than the rest of the budget.
     balance_bytes: i64,
     last_refill: Instant,
-    is_log_writing: bool,
+    /// When the log began the group that it is writing.
+    writing_since: Option<Instant>,
     prefers_flush: bool,
     has_waiter: bool,
     /// What the flush may still write while the log is congested.
@@ -124,7 +130,7 @@ impl Account {
         Account {
             balance_bytes: FULL_BYTES,
             last_refill: now,
-            is_log_writing: false,
+            writing_since: None,
             prefers_flush: false,
             has_waiter: false,
             flush_balance_bytes: 0,
@@ -140,10 +146,16 @@ impl Account {
         (now < end).then(|| end - now)
     }
 
+    fn was_log_slow_since(&self, begun: Instant, now: Instant) -> bool {
+        // A group needs `SLOW_GROUP` to prove slow. Until then, the one before it stands in for it.
+        self.writing_since.is_some_and(|since| since + SLOW_GROUP <= now)
+            || self.last_slow_group.is_some_and(|ended| begun < ended + SLOW_GROUP)
+    }
+
     /// Fails with the time after which the caller should try again, unless the account changes earlier.
     fn try_spend(&mut self, bytes: u64, now: Instant) -> Result<(), Duration> {
         // A congested log isn't idle between two groups: its producers are about to send what they have held back.
-        let is_busy = self.is_log_writing || self.prefers_flush || self.congestion(now).is_some();
+        let is_busy = self.writing_since.is_some() || self.prefers_flush || self.congestion(now).is_some();
         let interval = if is_busy { STALLED_REFILL } else { IDLE_REFILL };
         if self.last_refill + interval <= now {
             self.refill(FULL_BYTES, now);
@@ -177,7 +189,7 @@ impl Account {
     }
 
     fn end_log_write(&mut self, now: Instant) {
-        self.is_log_writing = false;
+        self.writing_since = None;
         if !self.prefers_flush {
             self.refill(FULL_BYTES, now);
         }
@@ -213,7 +225,7 @@ mod tests {
         for _ in 0..10 {
             account.end_log_write(now);
         }
-        account.is_log_writing = true;
+        account.writing_since = Some(now);
         assert_eq!(admitted(&mut account, now), 2);
         let later = now + STALLED_REFILL / 2;
         account.note_flushed(8 * MIB, later);
@@ -242,7 +254,7 @@ mod tests {
         let empty = || Account { balance_bytes: 0, ..Account::new(now) };
         for (mut account, wait) in [
             (empty(), IDLE_REFILL),
-            (Account { is_log_writing: true, ..empty() }, STALLED_REFILL),
+            (Account { writing_since: Some(now), ..empty() }, STALLED_REFILL),
             (Account { prefers_flush: true, ..empty() }, STALLED_REFILL),
         ] {
             assert_eq!(account.try_spend(MIB, now), Err(wait));
@@ -309,6 +321,33 @@ mod tests {
             assert_eq!(admitted(&mut account, now), 2);
             assert_eq!(admitted(&mut account, now + 10 * IDLE_REFILL), expected);
         }
+    }
+
+    #[test]
+    fn a_log_that_only_writes_slow_groups_counts_as_slow_at_every_moment() {
+        let mut since = Instant::now();
+        let mut account = Account::new(since);
+        for duration in [SLOW_GROUP, 2 * SLOW_GROUP, 20 * SLOW_GROUP] {
+            account.note_group(4096, SLOW_GROUP, since);
+            account.writing_since = Some(since);
+            for tenths in 0..=10 {
+                let now = since + duration * tenths / 10;
+                assert!(account.was_log_slow_since(now, now), "{tenths} tenths of {duration:?}");
+            }
+            since += duration;
+        }
+    }
+
+    #[test]
+    fn a_slow_group_only_counts_against_work_that_ran_around_that_time() {
+        let ended = Instant::now();
+        let mut account = Account::new(ended);
+        account.note_group(MIB, SLOW_GROUP, ended);
+        let now = ended + 4 * SLOW_GROUP;
+        account.note_group(4 * MIB, SLOW_GROUP / 2, now - SLOW_GROUP / 2);
+        account.writing_since = Some(now - SLOW_GROUP / 2);
+        assert!(account.was_log_slow_since(ended, now));
+        assert!(!account.was_log_slow_since(ended + SLOW_GROUP, now));
     }
 
     #[test]

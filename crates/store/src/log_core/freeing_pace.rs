@@ -2,13 +2,16 @@
 //!
 //! A file system that discards freed blocks keeps the device busy for about a second per gigabyte, and the log's syncs
 //! queue behind that. Retention releases many gigabytes at once, so without pauses producers fall behind for seconds.
+//!
+//! Only the steps during which the log was slow count here. A step can also take long without harm: a file with many
+//! holes is freed in many small requests, between which the log gets its turn.
 
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
 /// The most bytes that one step frees. A sync that is queued behind a step waits for all of it.
 pub(super) const FREEING_STEP: u64 = 8 << 20;
-/// At first, freeing gets a third of the device's time.
+/// At first, freeing gets a third of the time in which the log is slow.
 const PAUSE_FACTOR: u32 = 2;
 /// Quicker steps are added up until they have taken this long.
 const MIN_WORK: Duration = Duration::from_millis(10);
@@ -29,7 +32,7 @@ pub(super) struct FreeingPace {
     burst: Option<Burst>,
 }
 
-/// Steps that directly follow each other.
+/// Steps that closely follow each other.
 #[derive(Debug)]
 struct Burst {
     begun: Instant,
@@ -40,7 +43,7 @@ struct Burst {
 }
 
 impl FreeingPace {
-    /// Notes a step, and returns when the next one may begin.
+    /// Notes a step during which the log was slow, and returns when the next one may begin.
     pub(super) fn resume_time(&mut self, begun: Instant, ended: Instant) -> Instant {
         let mut burst = match self.burst.take() {
             Some(burst) if begun <= burst.resumes + BURST_GAP => burst,

@@ -4,7 +4,7 @@ use super::freeing_pace::{FREEING_STEP, freeing_steps};
 use super::{LogCore, State};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
-use crate::group_store::{LogProgress, MaintenanceStep, Reservation};
+use crate::group_store::{MaintenanceStep, Reservation};
 use crate::medium::{RemovedFile, is_shortage};
 use crate::names::run_name;
 use crate::space_reserve::{ReserveLoan, Reserves, SpaceReserve};
@@ -222,16 +222,18 @@ impl LogCore {
         Ok(())
     }
 
-    /// Does one step of freeing, and pauses after it.
+    /// Does one step of freeing, and pauses after it if the log was slow meanwhile.
     fn paced<T>(&self, step: impl FnOnce() -> Result<T, LogFailure>) -> Result<T, LogFailure> {
         if !self.frees_slowly() || self.store.is_memory() {
             return step();
         }
-        let durable = self.durable();
         let begun = Instant::now();
         let outcome = step()?;
+        if !self.store.disk_budget().is_some_and(|budget| budget.was_log_slow_since(begun)) {
+            return Ok(outcome);
+        }
         let resumes = self.freeing_pace.lock().resume_time(begun, Instant::now());
-        while Instant::now() < resumes && self.may_pause_freeing(durable) {
+        while Instant::now() < resumes && self.may_pause_freeing() {
             if !self.prepare_between_frees()? {
                 std::thread::sleep(PREPARE_INTERVAL);
             }
@@ -239,12 +241,9 @@ impl LogCore {
         Ok(outcome)
     }
 
-    /// A pause only helps a running log that has grown beyond `position`.
-    fn may_pause_freeing(&self, position: u64) -> bool {
+    fn may_pause_freeing(&self) -> bool {
         let is_stopping = self.lock().stop;
-        !is_stopping
-            && self.end() > position
-            && self.store.free_space().is_ok_and(|bytes| bytes >= MIN_SPACE_FOR_PAUSES)
+        !is_stopping && self.store.free_space().is_ok_and(|bytes| bytes >= MIN_SPACE_FOR_PAUSES)
     }
 
     /// Whether freeing takes time during which the writer continues.
