@@ -3,6 +3,7 @@
 use crate::room::world::{Setup, World, at, until};
 use ottla_core::Shard;
 use ottla_store::testing::FaultMedium;
+use std::time::Duration;
 
 const FOREVER: &[(&str, &str)] = &[("retention.ms", "-1")];
 const SEGMENT: u64 = 512 << 10;
@@ -31,6 +32,9 @@ async fn recovers_again_and_again(place: Place, configs: &'static [(&str, &str)]
     world.create(1, FOREVER).await;
     for (topic, restarts, fills_log) in [(2, false, false), (3, true, false), (4, true, true)] {
         world.medium.set_capacity(40 * SEGMENT);
+        // The host trusts its last measurement for 5 ms. If that found the disk nearly full, a flush would move this
+        // topic's first batches out of the segment that they share with the deleted one.
+        tokio::time::sleep(Duration::from_millis(10)).await;
         world.create(topic, FOREVER).await;
         for _ in 0..200 {
             until("room", async || world.produce(topic, None, 0).await.is_ok()).await;
