@@ -157,6 +157,8 @@ impl Soak<'_> {
     /// Returns a line that says what the clients have verified. The samples remain after a failure.
     fn run(&self, folder: &Path, rate: f64, samples: &mut Vec<Sample>) -> Result<String, String> {
         let options = self.options;
+        // Linux would write back the output of a recent build 30 s later, in one burst that holds up the log's syncs.
+        rustix::fs::sync();
         let mut deployment = Deployment::start(options, &self.program, folder)?;
         let flags = [
             format!("-rate={rate}"),
