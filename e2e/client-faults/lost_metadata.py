@@ -1,6 +1,7 @@
-"""lost_metadata.py BOOTSTRAP provoke|control: prints whether a new consumer of librdkafka `reads` or `waits`.
+"""lost_metadata.py BOOTSTRAP provoke|control: prints `waits` if one of several new consumers of librdkafka stays
+out of its group, and otherwise `reads`.
 
-A proxy closes one connection: that on which the consumer first asks for the metadata of its subscription. The control
+A proxy closes one connection of each: that on which it first asks for the metadata of its subscription. The control
 loses the same request, and has metadata.recovery.strategy=none. No response is changed, except that the
 proxy's port replaces the broker's.
 """
@@ -17,6 +18,9 @@ from share_close import METADATA, PATIENCE_SECONDS, create_topic, frames
 
 # Many times what a consumer needs to join, and much less than the five minutes between its refreshes.
 JOIN_SECONDS = 45
+# The fault depends on a race between librdkafka's threads. A few consumers in a hundred escape it, because they do not
+# bootstrap again or because the lost request was not the one that their join waits for.
+ATTEMPTS = 5
 
 
 class LosingProxy(Proxy):
@@ -36,23 +40,36 @@ class LosingProxy(Proxy):
                 target.sendall(frame)
 
 
+def reads(consumer: Consumer) -> bool:
+    deadline = time.monotonic() + JOIN_SECONDS
+    while time.monotonic() < deadline:
+        message = consumer.poll(0.2)
+        if message is not None and message.error() is None:
+            return True
+    return False
+
+
 def main(bootstrap: str, mode: str) -> None:
     name = f"lost-metadata-{mode}"
     create_topic(bootstrap, name)
     producer = Producer({"bootstrap.servers": bootstrap})
     producer.produce(name, b"value")
     assert producer.flush(PATIENCE_SECONDS) == 0
-    proxy = LosingProxy(int(bootstrap.split(":")[1]), name)
-    settings = {"bootstrap.servers": f"127.0.0.1:{proxy.port}", "group.id": name, "auto.offset.reset": "earliest"}
     way_out = {"metadata.recovery.strategy": "none"} if mode == "control" else {}
-    consumer = Consumer(settings | way_out)
-    consumer.subscribe([name])
-    deadline = time.monotonic() + JOIN_SECONDS
-    has_read = False
-    while not has_read and time.monotonic() < deadline:
-        message = consumer.poll(0.2)
-        has_read = message is not None and message.error() is None
-    assert proxy.has_lost
+    for attempt in range(ATTEMPTS):
+        proxy = LosingProxy(int(bootstrap.split(":")[1]), name)
+        settings = {
+            "bootstrap.servers": f"127.0.0.1:{proxy.port}",
+            "group.id": f"{name}-{attempt}",
+            "auto.offset.reset": "earliest",
+        }
+        consumer = Consumer(settings | way_out)
+        consumer.subscribe([name])
+        has_read = reads(consumer)
+        assert proxy.has_lost
+        if not has_read:
+            break
+        consumer.close()
     print("reads" if has_read else "waits", flush=True)
     # close() of a consumer that waits would wait too.
     os._exit(0)
