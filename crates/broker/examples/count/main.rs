@@ -21,8 +21,10 @@ const CASES: [(&str, usize); 18] = [
     ("fetch-100-transactional", 60),
     ("fetch-nothing", 300),
     ("transaction", 100),
-    ("validate-20-topics", 600),
-    ("validate-200-topics", 600),
+    // The allocator's work while 200 schemas are compiled varies by a million instructions from run to run. It takes
+    // thousands of repetitions to make that negligible.
+    ("validate-20-topics", 6000),
+    ("validate-200-topics", 6000),
     ("consumer-heartbeat", 9000),
     ("consumer-rebalance", 3),
     ("wire-decode-produce", 300),
