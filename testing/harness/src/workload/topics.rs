@@ -6,7 +6,8 @@ use crate::{files, process};
 use ottla_client::BlockingConnection;
 use ottla_wire::Request;
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
-use ottla_wire::messages::{ListOffsetsRequest, OffsetFetchRequest};
+use ottla_wire::messages::metadata_request::MetadataRequestTopic;
+use ottla_wire::messages::{ListOffsetsRequest, MetadataRequest, OffsetFetchRequest};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
@@ -20,7 +21,23 @@ impl Topics {
     /// `flags` are further ones of `ottla topic create`.
     pub(crate) fn create(&self, names: &[&str], flags: &[&str]) -> Result<(), String> {
         let mut create = self.ottla(&["topic", "create", &format!("--partitions={PARTITIONS}")]);
-        process::output(create.args(flags).args(names), LIMIT).map(drop)
+        process::output(create.args(flags).args(names), LIMIT)?;
+        // Apache Kafka's nodes learn of a topic after its creation was acknowledged. A group leader that asks one of
+        // them too early assigns no partitions, and krafka's leaves it at that for minutes.
+        process::wait_until(LIMIT, "every node knows the new topics", || Ok(self.are_known_everywhere(names)))
+    }
+
+    /// Ignores the nodes that are not running.
+    fn are_known_everywhere(&self, names: &[&str]) -> bool {
+        let topic = |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
+        let request = MetadataRequest {
+            topics: Some(names.iter().map(topic).collect()),
+            allow_auto_topic_creation: false,
+            ..Default::default()
+        };
+        self.ask_each_node(&request, 4)
+            .flat_map(|response| response.topics)
+            .all(|topic| topic.error_code == 0)
     }
 
     pub(crate) fn exists(&self, topic: &str) -> bool {
