@@ -33,8 +33,10 @@ const LIGHT_LOAD: Load = Load { workers: 1, record_bytes: 10, pause: Duration::f
 const HEAVY_LOAD: Load = Load { record_bytes: 120_000, ..LIGHT_LOAD };
 
 /// A transactional producer has two connections to the leader, and may wait for a request on each of them in turn.
+/// After that it may try to connect to the same node once more.
 fn own_timeouts(client: &str) -> Duration {
-    2 * Duration::from_secs(if client == "java" { 30 } else { 60 })
+    let (request, connection_setup) = if client == "java" { (30, 10) } else { (60, 30) };
+    Duration::from_secs(2 * request + connection_setup)
 }
 
 /// The fields are dropped in their order: the clients first, and the network last.
