@@ -76,7 +76,7 @@ impl Server {
     }
 
     /// Stands in for a leader that has stopped, using that leader's context. Coordinator requests get NOT_COORDINATOR,
-    /// and other requests close their connection. It does not need the host.
+    /// and other requests get no response. Either way, the connection closes. It does not need the host.
     ///
     /// # Errors
     /// As for [`Server::bind_all`].

@@ -368,7 +368,10 @@ where
                 note_reply(&mut recording, &reply);
                 recordings.push(recording);
             }
-            responses += usize::from(matches!(reply, Reply::Send(..) | Reply::SendPacked(..)));
+            responses += usize::from(matches!(
+                reply,
+                Reply::Send(..) | Reply::SendPacked(..) | Reply::SendAndClose(..)
+            ));
             match reply {
                 Reply::Send(chunks, charge) => self.writer.push(chunks, charge),
                 Reply::SendPacked(response, charge) => {

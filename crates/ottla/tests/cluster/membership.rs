@@ -204,21 +204,26 @@ async fn a_leader_that_has_resigned_redirects_requests_to_a_coordinator_and_show
     let resigned = Server::bind_resigned(vec![(socket, context.listeners()[0].clone())], &context).unwrap();
     leader.address = resigned.local_addr();
 
-    let mut peer = leader.connect().await;
-    assert_eq!(peer.call(&ApiVersionsRequest::default(), 2).await.error_code, 0);
+    let greeted = async || {
+        let mut peer = leader.connect().await;
+        assert_eq!(peer.call(&ApiVersionsRequest::default(), 2).await.error_code, 0);
+        peer
+    };
+    let (mut consumer, mut producer) = (greeted().await, greeted().await);
     let heartbeat = HeartbeatRequest { group_id: "g".into(), ..Default::default() };
-    assert_eq!(peer.call(&heartbeat, 3).await.error_code, ErrorCode::NOT_COORDINATOR.0);
+    assert_eq!(consumer.call(&heartbeat, 3).await.error_code, ErrorCode::NOT_COORDINATOR.0);
     let end = EndTxnRequest { transactional_id: "t".into(), ..Default::default() };
-    assert_eq!(peer.call(&end, 3).await.error_code, ErrorCode::NOT_COORDINATOR.0);
-    // Only a client that has had no real response needs a reset, which TCP would not repeat if it were lost.
-    let mut greeted = leader.connect().await;
-    greeted.call(&ApiVersionsRequest::default(), 2).await;
-    for (mut peer, ending) in
-        [(peer, std::io::ErrorKind::UnexpectedEof), (greeted, std::io::ErrorKind::ConnectionReset)]
-    {
-        peer.send(&FindCoordinatorRequest { key: "g".into(), ..Default::default() }, 3).await;
-        assert_eq!(peer.receive::<FindCoordinatorRequest>(3).await.unwrap_err().kind(), ending);
+    assert_eq!(producer.call(&end, 3).await.error_code, ErrorCode::NOT_COORDINATOR.0);
+    // KafkaJS would use an open connection for Metadata while it rejoins its group. A reset could discard the refusal.
+    for mut refused in [consumer, producer] {
+        let ending = refused.receive::<HeartbeatRequest>(3).await.unwrap_err();
+        assert_eq!(ending.kind(), std::io::ErrorKind::UnexpectedEof);
     }
+    // Only a client that has had no real response needs a reset, which TCP would not repeat if it were lost.
+    let mut unanswered = greeted().await;
+    unanswered.send(&FindCoordinatorRequest { key: "g".into(), ..Default::default() }, 3).await;
+    let ending = unanswered.receive::<FindCoordinatorRequest>(3).await.unwrap_err();
+    assert_eq!(ending.kind(), std::io::ErrorKind::ConnectionReset);
     // librdkafka would keep sending its Metadata requests to a node that has completed the handshake.
     let greeting = |name: &str| ApiVersionsRequest {
         client_software_name: name.into(),

@@ -13,7 +13,8 @@ use std::sync::Arc;
 const GREETINGS: [ApiKey; 3] = [ApiKey::API_VERSIONS, ApiKey::SASL_HANDSHAKE, ApiKey::SASL_AUTHENTICATE];
 
 pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call) -> ReplyFuture {
-    if request.on_replica() == OnReplica::Coordinator {
+    let is_for_coordinator = request.on_replica() == OnReplica::Coordinator;
+    if is_for_coordinator {
         call.ctx = Arc::new(call.ctx.refusing_with(ErrorCode::NOT_COORDINATOR));
     } else if !GREETINGS.contains(&call.row.key) {
         // This resets the connection, so the client retries on another node.
@@ -26,8 +27,20 @@ pub(super) fn begin(request: Box<dyn AnyRequest>, mut call: Call) -> ReplyFuture
         let reply = reply.await;
         if session.needs(Workaround::ResetHandshakeWhenResigned) {
             Reply::Close(LEADER_LOST.to_owned())
+        } else if is_for_coordinator {
+            and_close(reply)
         } else {
             reply
         }
     })
+}
+
+/// Closes the connection after a refusal, because clients prefer an open connection for their next Metadata request.
+/// If that request fails between JoinGroup and SyncGroup, KafkaJS pauses until its rebalance timeout.
+fn and_close(refusal: Reply) -> Reply {
+    match refusal {
+        Reply::Send(chunks, _) => Reply::SendAndClose(chunks, LEADER_LOST.to_owned()),
+        Reply::Muted(refusal, _) => and_close(*refusal),
+        Reply::SendPacked(..) | Reply::Nothing | Reply::Close(_) | Reply::SendAndClose(..) => refusal,
+    }
 }
