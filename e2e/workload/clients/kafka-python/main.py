@@ -3,15 +3,18 @@
 import os
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
+from kafka.errors import KafkaError
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from activities import BOOTSTRAP, INPUT, NAME, OUTPUT, PARTITIONS, repeat, report, run
 
 CLUSTER = {"bootstrap_servers": BOOTSTRAP.split(",")}
+LIST_GROUPS_TIMEOUT_SECONDS = 5
 
 
 def produce():
@@ -64,18 +67,27 @@ def transact():
         report("no-transactions")
 
 
+def list_groups(admin):
+    if not hasattr(admin, "list_consumer_groups"):
+        admin.list_groups()
+        return
+    # Version 2.0 waits forever for a broker that has left since its last metadata, with any cluster.
+    ThreadPoolExecutor(1).submit(admin.list_consumer_groups).result(LIST_GROUPS_TIMEOUT_SECONDS)
+
+
 def administer_until_error():
     # The admin client of version 2 refreshes its list of brokers only when it is created.
     admin = KafkaAdminClient(**CLUSTER)
-    is_version_2 = hasattr(admin, "list_consumer_groups")
     try:
         while True:
             admin.describe_topics([INPUT])
-            (admin.list_consumer_groups if is_version_2 else admin.list_groups)()
+            list_groups(admin)
             report("admin")
             time.sleep(1)
-    finally:
+    except KafkaError:
+        # After a timeout the client stays open, because closing it would make the abandoned call spin.
         admin.close()
+        raise
 
 
 run(
