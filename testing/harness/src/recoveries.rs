@@ -10,10 +10,14 @@ use crate::workload::{self, Activity, Load, Workload};
 use broker::{Broker, RecoveryKind};
 use clap::ValueEnum;
 use std::ops::Range;
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 const LOAD: Load = Load { workers: 1, record_bytes: 10, pause: Duration::from_millis(200) };
 const LIMIT: Duration = Duration::from_secs(180);
+/// The librdkafka program reports an acknowledgement only after its next pause, and a recovery can be quicker than that.
+/// The broker stays down for this long, so that every later report is of an acknowledgement by the recovered broker.
+const REPORT_TIME: Duration = Duration::from_secs(2);
 /// The input from before the copy. The pipelines may not have processed it all by then.
 const KEPT: Range<i64> = 0..5;
 const LOST: Range<i64> = 5..10;
@@ -80,8 +84,10 @@ impl<'a> Run<'a> {
         self.feed(LOST)?;
         self.await_pipelines(KEPT.count() + LOST.count())?;
         self.await_producers()?;
-        self.broker.recover()?;
+        self.broker.kill();
+        sleep(REPORT_TIME);
         let recovered = Instant::now();
+        self.broker.recover()?;
         self.feed(LATER)?;
         self.await_pipelines(KEPT.count() + LATER.count())?;
         let expected = vec![Vec::from_iter([-1].into_iter().chain(KEPT).chain(LATER)); 3];

@@ -90,10 +90,13 @@ impl Broker {
         }
     }
 
-    /// Kills the broker, destroys what was written since the copy, and follows docs/guide/recovery.md.
+    pub(super) fn kill(&mut self) {
+        self.deployment.nodes[0].kill();
+    }
+
+    /// After [`Broker::kill`], destroys what was written since the copy, and follows docs/guide/recovery.md.
     pub(super) fn recover(&mut self) -> Result<(), String> {
         let node = &mut self.deployment.nodes[0];
-        node.kill();
         node.wal = None;
         files::remove_folder(&node.data())?;
         self.deployment.store.objects().clone_from(&self.objects);
