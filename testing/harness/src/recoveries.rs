@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 
 const LOAD: Load = Load { workers: 1, record_bytes: 10, pause: Duration::from_millis(200) };
 const LIMIT: Duration = Duration::from_secs(180);
-/// The librdkafka program reports an acknowledgement only after its next pause, and a recovery can be quicker than that.
-/// The broker stays down for this long, so that every later report is of an acknowledgement by the recovered broker.
+/// How long the broker stays down. The librdkafka program reports an acknowledgement only after its next pause, and a
+/// recovery can be quicker than that. Its last report from the killed broker would then count for the recovered one.
 const REPORT_TIME: Duration = Duration::from_secs(2);
 /// The input from before the copy. The pipelines may not have processed it all by then.
 const KEPT: Range<i64> = 0..5;
