@@ -48,8 +48,10 @@ pub const OFFSET_RETENTION_LEVEL: i16 = 9;
 pub const WITNESS_LEVEL: i16 = 10;
 /// The level from which the log holds the state of outboxes.
 pub const OUTBOX_LEVEL: i16 = 11;
+/// The level from which a node is trusted only with a key of its own, which it has published in the bucket.
+pub const NODE_KEYS_LEVEL: i16 = 12;
 /// The highest level that this version can read.
-pub const MAX_LEVEL: i16 = OUTBOX_LEVEL;
+pub const MAX_LEVEL: i16 = NODE_KEYS_LEVEL;
 
 /// How many data object numbers one record reserves.
 const OBJECTS_PER_BLOCK: u64 = 1 << 16;

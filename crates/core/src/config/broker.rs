@@ -342,8 +342,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "ottla.cluster.level.max",
-        Kind::Int(1, 11),
-        "11",
+        Kind::Int(1, 12),
+        "12",
         "the highest cluster level that this node can join, and the level of any cluster that it creates",
     ),
     fixed(
