@@ -5,6 +5,8 @@
 mod disk;
 mod memory;
 mod removed;
+#[cfg(unix)]
+mod sync_verdict;
 
 #[cfg(unix)]
 pub use disk::DiskMedium;
@@ -89,7 +91,8 @@ pub trait MediumFile: Send + Sync {
     fn write_cached(&self, buf: &[u8], offset: u64) -> io::Result<()> {
         self.write_at(buf, offset)
     }
-    /// Makes everything written durable.
+    /// Makes everything written durable. After an error, what was written since the last sync may be lost for good, so
+    /// on a disk every later sync of this handle fails too, and syncs of one handle wait for each other.
     fn sync(&self) -> io::Result<()>;
     /// Bytes in the file.
     fn size(&self) -> io::Result<u64>;

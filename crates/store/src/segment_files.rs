@@ -146,6 +146,13 @@ impl SegmentFiles {
         Ok(file)
     }
 
+    /// Opens a segment in use once more, for background work that syncs it. The log's own syncs then neither wait for
+    /// that work, nor lose an error to it: the kernel reports an error to each open file.
+    pub(crate) fn private_handle(&self, number: u64) -> io::Result<Arc<dyn MediumFile>> {
+        let name = segment_name(number);
+        if self.is_live(number) { self.medium.open(&name) } else { Err(not_found(&name)) }
+    }
+
     /// Takes every segment from `number` on out of use. The next segments with these numbers use the files.
     pub(crate) fn set_aside_from(&self, number: u64) {
         let mut table = self.table();

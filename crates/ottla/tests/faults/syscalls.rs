@@ -1,8 +1,9 @@
 //! System calls that fail or do only a part: the broker either continues, or exits with the reason and has everything
-//! acknowledged after a restart. strace injects errors; a library that is loaded before libc shortens calls.
+//! acknowledged after a restart. strace injects errors; libraries that are loaded before libc shorten or drop calls.
 
-use crate::faults::binary::{ExitedBroker, Ottla, data};
+use crate::faults::binary::{ExitedBroker, LONG, Ottla, data};
 use crate::faults::work;
+use ottla_client::{Producer, ProducerOptions};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -140,12 +141,12 @@ async fn connections_that_cannot_be_accepted_come_later() {
     assert_eq!(outcomes, Outcomes { untouched: 20, ..Outcomes::default() });
 }
 
-/// Builds the library that shortens calls.
-fn library(folder: &Path) -> String {
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/faults/halves.c");
-    let library = folder.join("halves.so").display().to_string();
+/// Builds a library to load before libc.
+fn library(name: &str, folder: &Path) -> String {
+    let source = format!("{}/tests/faults/{name}.c", env!("CARGO_MANIFEST_DIR"));
+    let library = folder.join(format!("{name}.so")).display().to_string();
     let status =
-        Command::new("cc").args(["-shared", "-fPIC", "-O1", "-o", &library, source, "-ldl"]).status();
+        Command::new("cc").args(["-shared", "-fPIC", "-O1", "-o", &library, &source, "-ldl"]).status();
     assert!(status.unwrap().success(), "cc cannot build {source}");
     library
 }
@@ -154,7 +155,7 @@ fn library(folder: &Path) -> String {
 #[ignore = "needs a C compiler: cargo xtask faults"]
 async fn calls_that_do_half_of_it_are_finished() {
     let folder = tempfile::tempdir().unwrap();
-    let library = library(folder.path());
+    let library = library("halves", folder.path());
     let mut outcomes = Outcomes::default();
     for call in ["pwrite64", "pread64"] {
         for nth in [1, 2, 3, 7] {
@@ -163,4 +164,36 @@ async fn calls_that_do_half_of_it_are_finished() {
         }
     }
     assert_eq!(outcomes, Outcomes { untouched: 8, ..Outcomes::default() });
+}
+
+#[tokio::test]
+#[cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
+async fn a_sync_error_that_another_thread_sees_first_keeps_the_record_from_being_acknowledged() {
+    let (folder, data) = data();
+    let trigger = folder.path().join("trigger");
+    let words = [
+        "env".to_owned(),
+        format!("LD_PRELOAD={}", library("writeback", folder.path())),
+        format!("WRITEBACK={}", trigger.display()),
+    ];
+    let ottla = Ottla::start_within(&words, &data).unwrap();
+    let client = work::client(&ottla.address, LONG).await.unwrap();
+    let mut producer = Producer::start(client, ProducerOptions::default()).await.unwrap();
+    let mut send = async |value: &str| producer.send("plain", Some(0), vec![work::record(value)]).await;
+    send("first").await.unwrap();
+    fs::write(&trigger, "").unwrap();
+    for count in 0.. {
+        assert!(count < 5000, "no more zeros are written");
+        if !trigger.exists() {
+            break;
+        }
+        send("small").await.unwrap();
+    }
+    let exit = tokio::task::spawn_blocking(|| ottla.wait());
+    let ended = tokio::select! {
+        Ok(_) = send("this record never reaches the device") => panic!("a lost record was acknowledged"),
+        ended = exit => ended.unwrap(),
+    };
+    ended.assert_has_reason("a writeback error");
+    assert!(ended.said.contains("syncing"), "{ended:?}");
 }

@@ -111,7 +111,7 @@ impl AdoptedSegments<'_> {
         ranges: &[Range<u64>],
         proceed: &mut dyn FnMut() -> bool,
     ) -> io::Result<bool> {
-        let file = self.files.segment(segment)?;
+        let file = self.files.private_handle(segment)?;
         for (count, range) in (1..).zip(ranges) {
             if !proceed() {
                 return Ok(false);

@@ -1,6 +1,7 @@
 //! A folder on a disk, through the standard library: O_DIRECT where the file system allows it, and one process at a
 //! time.
 
+use super::sync_verdict::SyncVerdict;
 use super::{FreeingPermit, Medium, MediumFile, RemovedFile, is_shortage};
 use crate::error::OpenError;
 use crate::names::IDENTITY;
@@ -133,7 +134,13 @@ impl DiskMedium {
         let large_only = self.large_direct && name.starts_with("segment-");
         let wanted = (self.buffered.is_none() || self.large_direct) && in_blocks;
         let direct = wanted.then(|| open_direct(&self.folder.join(name), !self.read_only).ok()).flatten();
-        Arc::new(DiskFile { plain, direct, large_only, _lock: Arc::clone(&self.lock) })
+        Arc::new(DiskFile {
+            plain,
+            direct,
+            large_only,
+            syncs: SyncVerdict::default(),
+            _lock: Arc::clone(&self.lock),
+        })
     }
 }
 
@@ -321,6 +328,7 @@ struct DiskFile {
     direct: Option<File>,
     /// Only large writes bypass the page cache.
     large_only: bool,
+    syncs: SyncVerdict,
     _lock: Arc<HeldLock>,
 }
 
@@ -394,7 +402,7 @@ impl MediumFile for DiskFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.plain.sync_data()
+        self.syncs.run(|| self.plain.sync_data())
     }
 
     fn size(&self) -> io::Result<u64> {

@@ -4,7 +4,7 @@
 //! The second range is overwritten backwards. The writer has to wait for a piece that lies in its way, and on a busy
 //! disk it is faster than the zeros. Going forwards, it would catch up and wait again for every piece.
 
-use super::reserve::{PIECE, claim};
+use super::reserve::{PIECE, claim, write_zeros};
 use super::{SegmentStore, failure};
 use crate::buffer::Pool;
 use crate::error::LogFailure;
@@ -43,7 +43,7 @@ pub(super) fn step(store: &SegmentStore) -> Result<Option<MaintenanceStep>, LogF
     let (number, outcome) = match segment_end {
         Some(position) => (geometry.segment_of(position), free_rest(store, position)),
         None if ahead_end <= store.preparation().begun => return Ok(None),
-        None => (geometry.segment_of(ahead_end - 1), overwrite_before(store, ahead_end)),
+        None => (geometry.segment_of(ahead_end - 1), overwrite_before(store, ahead_end)?),
     };
     match outcome {
         Ok(()) => {}
@@ -73,23 +73,24 @@ fn free_rest(store: &SegmentStore, position: u64) -> io::Result<()> {
     }
 }
 
-/// Writes a piece of zeros that ends at `end`, or at the end of its file, and notes where the next one ends.
-fn overwrite_before(store: &SegmentStore, end: u64) -> io::Result<()> {
+/// Writes a piece of zeros that ends at `end`, or at the end of its file, and notes where the next one ends. The errors
+/// are those of [`write_zeros`].
+fn overwrite_before(store: &SegmentStore, end: u64) -> Result<io::Result<()>, LogFailure> {
     let geometry = store.geometry();
     let number = geometry.segment_of(end - 1);
-    let file = store.files.segment(number)?;
-    let end = end.min(geometry.start_of(number) + align_up(file.size()?));
+    let end = match store.files.segment(number).and_then(|file| file.size()) {
+        Ok(size) => end.min(geometry.start_of(number) + align_up(size)),
+        Err(error) => return Ok(Err(error)),
+    };
     let start = end.saturating_sub(PIECE).max(geometry.first_group(number));
     let Some(range) = claim(store, start, PIECE, end) else {
         store.remnants().ahead_end = geometry.start_of(number);
-        return Ok(());
+        return Ok(Ok(()));
     };
     let mut zeros = Pool::new(0).take(PIECE as usize);
     zeros.resize((range.end - range.start) as usize);
-    let written = file.write_at(zeros.as_ref(), geometry.offset_of(range.start)).and_then(|()| file.sync());
-    store.preparation().zeroing = None;
-    store.released.notify_all();
+    let written = write_zeros(store, &range, zeros.as_ref())?;
     // Only after the range is released, because the writer may be waiting for it.
     store.budget.spend(range.end - range.start);
-    written.inspect(|()| store.remnants().ahead_end = range.start)
+    Ok(written.inspect(|()| store.remnants().ahead_end = range.start))
 }

@@ -167,10 +167,13 @@ impl Reserver {
         };
         let geometry = store.geometry();
         let number = geometry.segment_of(range.start);
-        let outcome = self.write_zeros(store, number, &range);
-        store.preparation().zeroing = None;
-        store.released.notify_all();
-        match outcome {
+        let zeros = self.zeros.get_or_insert_with(|| {
+            // Newly allocated memory is zero, and takes no physical memory until it is written to.
+            let mut zeros = Pool::with_huge_pages(0, usize::MAX).take(PIECE as usize);
+            zeros.resize_for_read(PIECE as usize);
+            zeros
+        });
+        match write_zeros(store, &range, zeros.as_ref())? {
             Ok(()) => {
                 self.filled.insert(number, range.end - geometry.start_of(number));
                 Ok(true)
@@ -179,19 +182,6 @@ impl Reserver {
             Err(error) if is_shortage(&error) => Ok(false),
             Err(error) => Err(failure(number, "filling", error)),
         }
-    }
-
-    fn write_zeros(&mut self, store: &SegmentStore, number: u64, range: &Range<u64>) -> io::Result<()> {
-        let zeros = self.zeros.get_or_insert_with(|| {
-            // Newly allocated memory is zero, and takes no physical memory until it is written to.
-            let mut zeros = Pool::with_huge_pages(0, usize::MAX).take(PIECE as usize);
-            zeros.resize_for_read(PIECE as usize);
-            zeros
-        });
-        let file = store.files.segment(number)?;
-        let len = (range.end - range.start) as usize;
-        file.write_at(&zeros.as_ref()[..len], store.geometry().offset_of(range.start))?;
-        file.sync()
     }
 
     /// Computes the average size of the groups that were written since the last time.
@@ -284,6 +274,29 @@ pub(super) fn claim(store: &SegmentStore, start: u64, len: u64, limit: u64) -> O
     }
     preparation.zeroing = Some(range.clone());
     Some(range)
+}
+
+/// Writes and syncs a range from [`claim`], and releases it. The inner error is that of the write, which may be tried
+/// again. A failed sync ends the log whatever its cause, because the pages that it has lost may be a group's.
+pub(super) fn write_zeros(
+    store: &SegmentStore,
+    range: &Range<u64>,
+    zeros: &[u8],
+) -> Result<io::Result<()>, LogFailure> {
+    let geometry = store.geometry();
+    let number = geometry.segment_of(range.start);
+    let zeros = &zeros[..(range.end - range.start) as usize];
+    let written = store.files.private_handle(number).and_then(|file| {
+        file.write_at(zeros, geometry.offset_of(range.start))?;
+        Ok(file)
+    });
+    let outcome = match written {
+        Ok(file) => file.sync().map(Ok).map_err(|error| failure(number, "syncing", error)),
+        Err(error) => Ok(Err(error)),
+    };
+    store.preparation().zeroing = None;
+    store.released.notify_all();
+    outcome
 }
 
 /// Without a sync for each group, the log is synced here, where no caller waits for it. Returns the position at which
