@@ -12,7 +12,7 @@
 //! Each takes UTF-8 with or without a byte order mark (BOM), and UTF-16 and UTF-32 with one. Errors name the source,
 //! the line, the cause and the fix. They never quote the text, which may hold a password.
 //!
-//! [`unescape_json`] serves searches in records.
+//! [`unescape_json`] serves searches in records, and [`shell_word`] quotes a user's text in a suggested command.
 
 #![forbid(unsafe_code)]
 
@@ -20,6 +20,7 @@ mod encoding;
 mod error;
 mod json;
 mod properties;
+mod shell;
 mod stream;
 mod whole;
 
@@ -27,5 +28,6 @@ pub use encoding::Encoding;
 pub use error::TextError;
 pub use json::unescape_json;
 pub use properties::{parse_properties, read_properties};
+pub use shell::shell_word;
 pub use stream::Utf8Reader;
 pub use whole::{decode, decode_or_latin1, first_line};
