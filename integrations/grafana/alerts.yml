@@ -1,7 +1,7 @@
 # Prometheus alert rules for Ottla. The thresholds are starting points.
 #
-# The nodes of a cluster must share the `job` label and, if present, the `namespace` label. Every node reports the groups
-# and transactions of the whole cluster, so the rules for those use only the leader's series.
+# The nodes of a cluster must share the labels `job`, `namespace` and `service`, and two clusters must differ in one of them. Every node
+# reports the groups and transactions of the whole cluster, so the rules for those use only the leader's series.
 groups:
   - name: ottla
     rules:
@@ -11,12 +11,26 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Prometheus cannot reach the broker."
+      - alert: OttlaNotScraped
+        expr: absent(up{job="ottla"})
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus has no target in the job ottla. No broker is running, or none is monitored."
+      # A pod that is gone has no series, so the rule looks for the clusters of the last day. Silence it after removing one.
       - alert: OttlaUnavailable
-        expr: max by (job, namespace) (ottla_ready * ottla_is_leader) == 0
+        expr: max by (job, namespace, service) (max_over_time(ottla_ready[1d])) unless on (job, namespace, service) ottla_ready * ottla_is_leader == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "No node can acknowledge writes. Check the bucket, the WAL or the disk; /ready gives the reason."
+      # A broker exits when its log fails, and is usually restarted before the next scrape.
+      - alert: OttlaRestarting
+        expr: changes(process_start_time_seconds[1h]) >= 3 and on (job, instance) max_over_time(ottla_ready[1h])
+        for: 0m
+        labels: { severity: critical }
+        annotations:
+          summary: "The broker has restarted at least three times in the last hour. Its last message before each exit gives the reason."
       # A node is also not ready while it replays the log at startup.
       - alert: OttlaNodeNotReady
         expr: ottla_ready == 0
@@ -39,7 +53,7 @@ groups:
           summary: "The bucket refuses to delete some objects. The leader's log output names one of them."
       # With service discovery, a node that is gone has no `up` series. Silence this for a day after scaling down.
       - alert: OttlaNodeMissing
-        expr: max by (job, namespace) (kafka_brokers) < max by (job, namespace) (max_over_time(kafka_brokers[1d]))
+        expr: max by (job, namespace, service) (kafka_brokers) < max by (job, namespace, service) (max_over_time(kafka_brokers[1d]))
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -180,7 +194,7 @@ groups:
         annotations:
           summary: "A listener certificate expires within two weeks."
       - alert: OttlaOutboxStopped
-        expr: sum by (job, namespace, outbox) (ottla_outbox_state{state=~"starting|waiting|blocked|stopped|unconfigured"}) > 0
+        expr: sum by (job, namespace, service, outbox) (ottla_outbox_state{state=~"starting|waiting|blocked|stopped|unconfigured"}) > 0
         for: 3m
         labels: { severity: critical }
         annotations:

@@ -10,13 +10,16 @@ use ottla_broker::registry::Registry;
 use std::fmt;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Instant;
+use std::sync::{Arc, LazyLock};
+use std::time::{Instant, SystemTime};
 use tokio::sync::{Semaphore, watch};
 
 /// The maximum number of threads that decompress, decode and search records or compare schemas at the same time.
 const SEARCH_THREADS: usize = 2;
+
+/// When this process first served a broker. It outlasts the roles of a node, so that only a restart changes it.
+static PROCESS_START: LazyLock<(Instant, SystemTime)> = LazyLock::new(|| (Instant::now(), SystemTime::now()));
 
 /// The state that every handler shares.
 pub struct App {
@@ -26,6 +29,8 @@ pub struct App {
     /// The result of the last readiness check for the metrics.
     pub(crate) was_ready: AtomicBool,
     pub(crate) started: Instant,
+    /// The same moment by the wall clock.
+    pub(crate) started_at: SystemTime,
     pub(crate) address: SocketAddr,
     /// Host names that a request may use besides IP addresses and localhost; lower case.
     pub(crate) names: Vec<String>,
@@ -70,7 +75,8 @@ impl App {
             broker,
             ended,
             was_ready: AtomicBool::new(true),
-            started: Instant::now(),
+            started: PROCESS_START.0,
+            started_at: PROCESS_START.1,
             address,
             names,
             authenticator,

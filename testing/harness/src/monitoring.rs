@@ -14,7 +14,8 @@ use std::time::Instant;
 /// A check, which gets the program and its own name.
 type Case = fn(&Program, &str) -> Result<String, String>;
 
-static CASES: [(&str, Case); 13] = [
+static CASES: [(&str, Case); 14] = [
+    ("synthetic-series", |_, _| prometheus::test_rules()),
     ("dashboard", dashboard::agrees_on_one_node_and_three),
     ("rolling-restart", alerts::rolling_restart),
     ("healthy-archive", alerts::healthy_archive),

@@ -13,15 +13,16 @@ const NANOS: f64 = 1e9;
 pub(super) fn process(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
     let build = vec![("version", env!("CARGO_PKG_VERSION").into()), ("commit", build_info::commit().into())];
     encoder.gauges("ottla_build_info", "The running Ottla version and its commit", [(build, 1_u32)])?;
-    let up = app.started.elapsed();
-    let started =
-        SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().saturating_sub(up);
     encoder.gauge(
         "process_start_time_seconds",
         "When the broker started, in seconds since the Unix epoch",
-        started.as_secs_f64(),
+        app.started_at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs_f64(),
     )?;
-    encoder.gauge("ottla_uptime_seconds", "Time since the broker started", up.as_secs_f64())?;
+    encoder.gauge(
+        "ottla_uptime_seconds",
+        "Time since the broker started",
+        app.started.elapsed().as_secs_f64(),
+    )?;
     let address = app.broker.advertised().to_string();
     let id = app.broker.node_id().to_string();
     let labels = vec![("address", address.into()), ("id", id.into())];

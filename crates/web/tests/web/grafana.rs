@@ -6,8 +6,8 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Words of PromQL, and the names that Prometheus adds.
-const BUILT_IN: &str = "and by histogram_quantile increase instance job max max_over_time min min_over_time namespace offset on \
-    predict_linear rate sum time unless up";
+const BUILT_IN: &str = "absent and by changes histogram_quantile increase instance job max max_over_time min min_over_time \
+    namespace offset on predict_linear rate service sum time unless up";
 
 /// Metrics with their labels.
 type Families<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
@@ -75,4 +75,16 @@ async fn every_metric_and_label_of_the_dashboard_and_the_alerts_exists() {
             assert_eq!(unknown(&families, query, text), [""; 0], "{query}");
         }
     }
+}
+
+/// `OttlaRestarting` counts the changes of this value. A node has a new `App` for each role.
+#[tokio::test]
+async fn the_start_time_is_the_same_in_every_scrape_of_a_process() {
+    let mut lines = BTreeSet::new();
+    for _ in 0..2 {
+        let scrape = World::with(&[], false).await.get("/metrics").await.text;
+        let line = scrape.lines().find(|line| line.starts_with("process_start_time_seconds "));
+        lines.insert(line.unwrap().to_owned());
+    }
+    assert_eq!(lines.len(), 1, "{lines:?}");
 }

@@ -33,6 +33,14 @@ pub(super) fn install() -> Result<(), String> {
     process::run(&home(), &["sh", "-c", script])
 }
 
+/// Runs the unit tests of the alert rules.
+pub(super) fn test_rules() -> Result<String, String> {
+    let promtool = home().join("usr/bin/promtool").display().to_string();
+    let folder = process::root().join("integrations/grafana");
+    process::run(&folder, &[&promtool, "test", "rules", "alerts.test.yml"])?;
+    Ok("the expected alerts have fired".to_owned())
+}
+
 /// A server, which is stopped when this is dropped.
 pub(super) struct Prometheus {
     _guard: Guard,
