@@ -1,8 +1,9 @@
 //! Remembers which dead letters were sent back, so that a second redrive skips them.
 //!
 //! The offsets are stored in the metadata of a consumer group's committed offset. That way, the console and the command
-//! share them, they survive a restart, and they are deleted with their topic.
+//! share them, they survive a restart, and they last as long as their topic.
 
+use ottla_types::REDRIVE_GROUP_PREFIX;
 use ottla_wire::messages::OffsetCommitRequest;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ const INEXACT: &str = "roughly";
 
 /// The group that remembers the redrives of a topic.
 pub fn group_of(topic: &str) -> String {
-    format!("ottla-redrive.{topic}")
+    format!("{REDRIVE_GROUP_PREFIX}{topic}")
 }
 
 /// The redriven offsets of one partition.

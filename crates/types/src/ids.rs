@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+/// The ids of the groups that remember which dead letters were sent back begin with this. Their offsets never expire.
+pub const REDRIVE_GROUP_PREFIX: &str = "ottla-redrive.";
+
 /// An offset in a partition; -1 stands for "none" on the wire.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Offset(pub i64);

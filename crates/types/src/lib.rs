@@ -17,8 +17,8 @@ pub mod undelete;
 pub use batch::{BatchSummary, TimestampType};
 pub use debug_check::DEBUG_CHECKS;
 pub use ids::{
-    LogPosition, Millis, Offset, ProducerEpoch, ProducerId, TopicId, TopicPartition, next_sequence,
-    sequence_after,
+    LogPosition, Millis, Offset, ProducerEpoch, ProducerId, REDRIVE_GROUP_PREFIX, TopicId, TopicPartition,
+    next_sequence, sequence_after,
 };
 pub use murmur::partition_of;
 pub use object::{NeededObjects, ObjectAddress};

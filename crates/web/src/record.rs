@@ -67,9 +67,8 @@ pub(crate) struct DeadLetter {
 
 impl DeadLetter {
     fn of(record: &Record<'_>) -> Option<DeadLetter> {
-        let header =
-            |name: &str| record.headers.clone().filter(|one| one.key == name.as_bytes()).last()?.value;
-        let Origin { topic, partition, offset, error, .. } = Origin::of(header)?;
+        let headers = record.headers.clone().map(|header| (header.key, header.value));
+        let Origin { topic, partition, offset, error, .. } = Origin::of(headers)?;
         Some(DeadLetter { topic, partition, offset, error, redriven: None })
     }
 }

@@ -15,13 +15,17 @@ use clap::Args;
 use ottla_admin::dead_letter::Origin;
 use ottla_admin::redriven::{RedrivenOffsets, group_of};
 use ottla_client::{Client, ConsumedRecord, Coordinator, Isolation, Producer, ProducerOptions, Record};
-use ottla_wire::ErrorCode;
+use ottla_wire::{ErrorCode, Versions};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The progress is stored after this many dead letters, so an interrupted run repeats no more than these.
 const RECORDS_PER_STEP: usize = 100;
+/// Ottla keeps the group as long as its topic. Apache Kafka needs a retention time for that, here 100 years.
+const RETENTION_ON_KAFKA_MS: i64 = 100 * 365 * 24 * 3_600_000;
+/// The versions of OffsetCommit that have a retention time.
+const VERSIONS_WITH_RETENTION: Versions = Versions::new(2, 4);
 
 /// Send dead letters back to the topics they came from.
 ///
@@ -33,7 +37,7 @@ pub(crate) struct Redrive {
     connect: Connect,
     /// The topic with the dead letters.
     topic: String,
-    /// Send the records unchanged to this topic instead.
+    /// Send the records to this topic instead. They are sent unchanged, unless it is the topic that they came from.
     #[arg(long, value_name = "TOPIC")]
     to: Option<String>,
     #[command(flatten)]
@@ -169,12 +173,16 @@ impl RunningRedrive<'_> {
 
     /// The record that failed, and where it goes.
     async fn recover(&mut self, mut letter: ConsumedRecord) -> Result<(Target, Record), Failure> {
-        if let Some(to) = &self.options.to {
+        let origin =
+            Origin::of(letter.headers.iter().map(|(name, value)| (name.as_bytes(), value.as_deref())));
+        // In its own topic, a record that kept its count of attempts would get none.
+        if let Some(to) = &self.options.to
+            && origin.as_ref().is_none_or(|origin| origin.topic != *to)
+        {
             lookup::topic(&self.client, to).await?;
             return Ok(((to.clone(), None), copy_of(letter)));
         }
         let place = format!("offset {} of {}[{}]", letter.offset, letter.topic, letter.partition);
-        let origin = Origin::of(|name| letter.headers.iter().rfind(|(own, _)| own == name)?.1.as_deref());
         let origin = origin.ok_or_else(|| {
             Failure::new(format!("{place} has no headers that say where it came from"))
                 .remedy("Name the target with --to, or exclude the record with a filter.")
@@ -226,8 +234,9 @@ impl RunningRedrive<'_> {
         let client = &self.client;
         let group = group_of(&self.options.topic);
         let mut request = redriven.commit(&self.options.topic, partition);
-        request.topics[0].topic_id = client.topic(&self.options.topic, false).await?.id;
-        let response = client.call(client.coordinator(Coordinator::Group, &group).await?, request).await?;
+        request.retention_time_ms = RETENTION_ON_KAFKA_MS;
+        let coordinator = client.coordinator(Coordinator::Group, &group).await?;
+        let response = client.call_within(coordinator, request, VERSIONS_WITH_RETENTION).await?;
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
         results.try_for_each(|result| {
             refused(result.error_code, "OffsetCommit", || format!("group {group:?}"), None)

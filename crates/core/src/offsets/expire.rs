@@ -6,7 +6,7 @@ use crate::catalog::Catalog;
 use crate::effect::Effects;
 use crate::groups::{Group, Groups, RetentionStart};
 use ottla_types::record::{GroupDeleted, OffsetsDeleted};
-use ottla_types::{Millis, TopicPartition};
+use ottla_types::{Millis, REDRIVE_GROUP_PREFIX, TopicPartition};
 
 /// A tick stops scanning for expired offsets after this many groups and offsets. The next tick continues the scan.
 const MAX_ENTRIES_PER_TICK: usize = 2048;
@@ -60,6 +60,8 @@ impl Offsets {
         out: &mut Effects,
     ) {
         let Some(start) = group.retention_start() else { return };
+        // A redrive would send the dead letters again that outlive these offsets.
+        let is_permanent = group_id.starts_with(REDRIVE_GROUP_PREFIX);
         let (old, remaining) = self.groups.get(group_id).map_or((Vec::new(), 0), |offsets| {
             // Staged offsets never expire, and they stop their partition's committed offset from expiring.
             let is_old = |partition: &TopicPartition, offset: &PositionedOffset| {
@@ -72,6 +74,7 @@ impl Offsets {
                 let subscribed =
                     catalog.topic(partition.topic).is_some_and(|topic| group.is_subscribed(&topic.name));
                 wall.since(since) >= retention
+                    && !is_permanent
                     && !subscribed
                     && catalog.hidden_topic(partition.topic).is_none()
                     && !offsets.is_staged(*partition)

@@ -41,7 +41,7 @@ impl RecordCopy {
 
     /// None if it is not a dead letter.
     pub(super) fn origin(&self) -> Option<Origin> {
-        Origin::of(|name| self.headers.iter().rfind(|(own, _)| own == name.as_bytes())?.1.as_deref())
+        Origin::of(self.headers.iter().map(|(name, value)| (&name[..], value.as_deref())))
     }
 
     pub(super) fn add_to(&self, batch: &mut BatchBuilder, timestamp: i64) {
