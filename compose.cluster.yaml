@@ -6,6 +6,7 @@ name: ottla-cluster
 x-node: &node
   build: .
   restart: on-failure:3
+  stop_grace_period: 60s
   depends_on:
     bucket: {condition: service_started}
     standby: {condition: service_healthy}

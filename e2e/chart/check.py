@@ -17,6 +17,7 @@ import yaml
 from confluent_kafka import Consumer, KafkaError, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 from kubelet import DEADLINE_SECONDS, Release, get, wait_until
+from upgrade import check_volume_size
 
 HERE = pathlib.Path(__file__).resolve().parent
 CHART = HERE.parents[1] / "charts/ottla"
@@ -260,6 +261,9 @@ def check_optional_parts():
         (["--set", rf"{cluster},config.ottla\.cluster\.join\.delay\.ms=0"], "ottla.cluster.join.delay.ms=0", True),
         (["--set", azure], "azure.workload.identity/use", True),
         (["--set", f"{azure},bucket.credentialsSecret=s"], "azure.workload.identity/use", False),
+        (["--set", cluster], "terminationGracePeriodSeconds: 60", True),
+        (["--kube-version", "1.27.0"], "{resourceName: memory, restartPolicy: RestartContainer}", True),
+        (["--kube-version", "1.26.0"], "resizePolicy", False),
         (["--set", cluster, "--kube-version", "1.27.0"], "unhealthyPodEvictionPolicy: AlwaysAllow", True),
         (["--set", cluster, "--kube-version", "1.26.0"], "unhealthyPodEvictionPolicy", False),
     ]:
@@ -274,6 +278,7 @@ def main(names):
         assert done.returncode != 0 and message in done.stderr, f"{values}: {done.stderr}"
     check_cloud_credentials()
     check_optional_parts()
+    check_volume_size(CHART, SCRATCH)
     secrets = make_secrets()
     subprocess.Popen([HERE.parent / "bucket/store", "versitygw", "9000", SCRATCH / "store"], stdout=subprocess.DEVNULL)
     wait_until(store_listens, "the store listens")

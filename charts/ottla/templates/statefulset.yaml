@@ -39,6 +39,8 @@ spec:
         {{- end }}
     spec:
       {{- include "ottla.pod" . | nindent 6 }}
+      # A leader that cannot reach its stores needs about 40 seconds to close its log.
+      terminationGracePeriodSeconds: 60
       {{- if .Values.affinity }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
       {{- else if $isCluster }}
@@ -60,6 +62,11 @@ spec:
       containers:
         - name: ottla
           {{- include "ottla.container" . | nindent 10 }}
+          {{- if semverCompare ">=1.27.0-0" .Capabilities.KubeVersion.Version }}
+          # The broker reads its memory limit only when it starts.
+          resizePolicy:
+            - {resourceName: memory, restartPolicy: RestartContainer}
+          {{- end }}
           args:
             - serve
             - --config=/etc/ottla/config/server.properties
@@ -186,5 +193,5 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.volume.size }}
+            storage: {{ include "ottla.claimTemplateSize" . }}
   {{- end }}

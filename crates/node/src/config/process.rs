@@ -31,14 +31,12 @@ fn memory_below(root: &Path) -> SystemMemory {
     let read = |path: &Path| fs::read_to_string(root.join(path)).unwrap_or_default();
     let machine = machine_bytes(&read(Path::new("proc/meminfo"))).unwrap_or(u64::MAX);
     let memberships = read(Path::new("proc/self/cgroup"));
-    let limits = memberships.lines().filter_map(hierarchy).flat_map(|(mount, file, group)| {
+    let limits = memberships.lines().filter_map(hierarchy).flat_map(|(mount, files, group)| {
         // A container sees its own cgroup at the mount point, whatever its path is. The limit may be a parent's.
         group.ancestors().flat_map(move |group| {
             let folder = mount.join(group);
-            [
-                read(&folder.join(file)).trim().parse().ok(),
-                inherited_limit(&read(&folder.join("memory.stat"))),
-            ]
+            let inherited = inherited_limit(&read(&folder.join("memory.stat")));
+            files.iter().map(move |file| read(&folder.join(file)).trim().parse().ok()).chain([inherited])
         })
     });
     // Version 1 writes a huge number for no limit.
@@ -58,15 +56,16 @@ fn machine_bytes(meminfo: &str) -> Option<u64> {
     line.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
 }
 
-/// For a line of `/proc/self/cgroup` that concerns memory: the mount point, the file with the limit, and the group.
-fn hierarchy(line: &str) -> Option<(&'static Path, &'static str, &Path)> {
+/// For a line of `/proc/self/cgroup` that concerns memory: the mount point, the files with limits, and the group.
+fn hierarchy(line: &str) -> Option<(&'static Path, &'static [&'static str], &Path)> {
     let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
     let group = Path::new(group.trim_start_matches('/'));
     if controllers.is_empty() {
-        return Some((Path::new("sys/fs/cgroup"), "memory.max", group));
+        // The kernel throttles a process above `memory.high`, and kills it above `memory.max`.
+        return Some((Path::new("sys/fs/cgroup"), &["memory.max", "memory.high"], group));
     }
     let has_memory = controllers.split(',').any(|name| name == "memory");
-    has_memory.then_some((Path::new("sys/fs/cgroup/memory"), "memory.limit_in_bytes", group))
+    has_memory.then_some((Path::new("sys/fs/cgroup/memory"), &["memory.limit_in_bytes"], group))
 }
 
 #[cfg(test)]
@@ -96,6 +95,14 @@ mod tests {
         assert_eq!(memory("0::/\n", &[("sys/fs/cgroup/memory.max", "6442450944\n")]), 6 * GIB);
         let container = [("sys/fs/cgroup/memory/memory.limit_in_bytes", "1073741824\n")];
         assert_eq!(memory("5:cpu,cpuacct:/docker/1f\n4:memory:/docker/1f\n", &container), GIB);
+    }
+
+    #[test]
+    fn the_limit_for_throttling_counts_too() {
+        for (max, high) in [("max", "1073741824"), ("2147483648", "1073741824"), ("1073741824", "max")] {
+            let files = [("sys/fs/cgroup/memory.max", max), ("sys/fs/cgroup/memory.high", high)];
+            assert_eq!(memory("0::/\n", &files), GIB);
+        }
     }
 
     #[test]
