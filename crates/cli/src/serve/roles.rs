@@ -14,15 +14,13 @@ pub(super) async fn serve(config: &Config, logging: &Logging, mut started: Insta
     let mut stop_requested = pin!(stop_signal());
     let mut previous = None;
     let outcome = loop {
-        let starting = systemd::starting();
-        let start = match config.is_cluster() {
-            false => Broker::start(config),
-            true => tokio::select! {
-                () = &mut stop_requested => return Ok(()),
-                start = start_node(config.clone(), previous.take()) => start,
-            },
+        let start = tokio::select! {
+            // The handler is installed first, because Linux drops the signals that process 1 does not handle.
+            biased;
+            () = &mut stop_requested => return Ok(()),
+            never = systemd::starting() => match never {},
+            start = start(config.clone(), previous.take()) => start,
         };
-        drop(starting);
         let broker = match start {
             Ok(broker) => broker,
             Err(StartError::Config(error)) => return Err(refused(error)),
@@ -56,8 +54,8 @@ pub(super) async fn serve(config: &Config, logging: &Logging, mut started: Insta
     outcome.map_err(|failure| failed(format!("{failure}; find the cause before restarting")))
 }
 
-/// Starts a node of a cluster on a thread of its own, because the start may last until the process ends.
-async fn start_node(config: Config, previous: Option<Broker>) -> Result<Broker, StartError> {
+/// Starts the broker on a thread of its own, because the start may last until the process ends.
+async fn start(config: Config, previous: Option<Broker>) -> Result<Broker, StartError> {
     // Without a handler, SIGHUP would end the process.
     let _reloads = reload_signal();
     let (sender, started) = tokio::sync::oneshot::channel();

@@ -3,12 +3,11 @@
 //! A broker is ready when it serves clients. A node of a cluster that changes its role stays ready for systemd, which
 //! has no way back to "activating"; only its status line changes.
 
+use std::convert::Infallible;
 use std::ffi::OsStr;
 use std::io;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 const LOG_TARGET: &str = "ottla::systemd";
@@ -21,39 +20,18 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 
 static HAS_BEEN_READY: AtomicBool = AtomicBool::new(false);
 
-/// Extends systemd's timeout of the start until it is dropped, because the replay of a log has no time limit.
-pub(crate) struct Starting(Option<(mpsc::Sender<()>, JoinHandle<()>)>);
-
-/// Announces the start of the broker, or of the next role of a node.
-pub(crate) fn starting() -> Starting {
+/// Announces the start of the broker, or of the next role of a node. The first start extends systemd's timeout until
+/// this future is dropped, because the replay of a log has no time limit.
+pub(crate) async fn starting() -> Infallible {
     if HAS_BEEN_READY.load(Ordering::Relaxed) {
         notify("STATUS=joining the cluster again");
-        return Starting(None);
-    }
-    let extension = format!("EXTEND_TIMEOUT_USEC={}\nSTATUS=opening the log", EXTENSION.as_micros());
-    if !notify(&extension) {
-        return Starting(None);
-    }
-    let (sender, dropped) = mpsc::channel();
-    // A thread, because the start of a single broker blocks the runtime.
-    let thread = std::thread::Builder::new().name("ottla-systemd".to_owned()).spawn(move || {
-        while dropped.recv_timeout(EXTENSION_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            notify(&extension);
-        }
-    });
-    let thread = thread
-        .inspect_err(|error| tracing::warn!(target: LOG_TARGET, %error, "cannot extend systemd's timeout"));
-    Starting(thread.ok().map(|thread| (sender, thread)))
-}
-
-impl Drop for Starting {
-    /// Waits for the thread, so that its status cannot overwrite a later one.
-    fn drop(&mut self) {
-        if let Some((sender, thread)) = self.0.take() {
-            drop(sender);
-            drop(thread.join());
+    } else {
+        let extension = format!("EXTEND_TIMEOUT_USEC={}\nSTATUS=opening the log", EXTENSION.as_micros());
+        while notify(&extension) {
+            tokio::time::sleep(EXTENSION_INTERVAL).await;
         }
     }
+    std::future::pending().await
 }
 
 /// Announces that the broker serves. `systemctl status` shows the description.

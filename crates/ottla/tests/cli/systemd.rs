@@ -66,6 +66,21 @@ fn a_node_whose_bucket_does_not_answer_asks_for_time_and_is_not_ready() {
     assert_eq!(service.next_state().unwrap_err().kind(), ErrorKind::WouldBlock);
 }
 
+/// Without a handler, the signal would kill the broker here, and would be lost in a container.
+#[test]
+fn a_single_broker_handles_sigterm_while_it_starts() {
+    let folder = tempfile::tempdir().unwrap();
+    let name = folder.path().join("notify");
+    let data = folder.path().join("data");
+    let silent_store = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", silent_store.local_addr().unwrap());
+    let archive = ["--archive", "--bucket", "s3://events/shop", "--bucket-endpoint", &endpoint];
+    let flags = [&["--data", data.to_str().unwrap()], &archive[..]].concat();
+    let mut service = Service::start(UnixDatagram::bind(&name).unwrap(), &name, &flags);
+    assert!(is_extension(&service.receive().unwrap()));
+    assert_eq!(service.process.terminate().code(), Some(0));
+}
+
 #[test]
 fn the_name_of_a_folder_stays_within_the_status_line() {
     let folder = tempfile::tempdir().unwrap();
