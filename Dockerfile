@@ -5,9 +5,10 @@ WORKDIR /ottla-source
 COPY . .
 # The build context has no .git, so pass `--build-arg OTTLA_BUILD_COMMIT=$(git rev-parse --short=8 HEAD)`.
 ARG OTTLA_BUILD_COMMIT
-# The other two folders are where compose files of Apache Kafka put KAFKA_LOG_DIRS.
+# The other folders are where Kafka's images keep their data. A new volume gets the owner of the folder that it covers.
 # Group 0 may write to them, because `docker run --user` and OpenShift give every user that group.
-RUN packaging/static && mkdir /image && cd /image && mkdir -p -m 775 var/lib/ottla var/lib/kafka/data tmp
+RUN packaging/static && mkdir /image && cd /image && mkdir -p -m 775 var/lib/ottla var/lib/kafka/data bitnami/kafka/data \
+    tmp tmp/kafka-logs tmp/kraft-combined-logs
 
 FROM scratch
 COPY --from=build --chown=1000:0 /image /
@@ -19,6 +20,8 @@ WORKDIR /var/lib/ottla
 VOLUME /var/lib/ottla
 ENV PATH=/opt/ottla OTTLA_LISTEN=0.0.0.0:9092 OTTLA_REGISTRY_IF_FREE=0.0.0.0:8081
 EXPOSE 9092 9080 8081
+# If no data directory is set, the broker takes the one of these that is on a volume.
+ENV OTTLA_DATA_IF_MOUNTED=/var/lib/kafka/data:/bitnami/kafka/data:/tmp/kafka-logs:/tmp/kraft-combined-logs
 # A failure does not count during the start period, which the first success ends.
 HEALTHCHECK --interval=2s --start-period=30m CMD ["ottla", "health"]
 ENTRYPOINT ["ottla"]

@@ -13,7 +13,7 @@ import time
 import urllib.request
 
 DOCKERFILE = (pathlib.Path(__file__).resolve().parents[2] / "Dockerfile").read_text()
-IMAGE_VARIABLES = dict(word.split("=") for word in re.search("^ENV (.*)", DOCKERFILE, re.M)[1].split())
+IMAGE_VARIABLES = dict(word.split("=") for line in re.findall("^ENV (.*)", DOCKERFILE, re.M) for word in line.split())
 WORKDIR = re.findall("^WORKDIR (.*)", DOCKERFILE, re.M)[-1]
 DEADLINE_SECONDS = 240
 

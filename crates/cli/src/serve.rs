@@ -7,6 +7,7 @@ mod resources;
 mod roles;
 pub(crate) mod show_config;
 mod systemd;
+mod volumes;
 
 pub(crate) use flags::ServeArgs;
 

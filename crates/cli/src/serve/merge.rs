@@ -2,6 +2,7 @@
 
 use super::flags::{ServeArgs, is_misspelled};
 use super::logging::LogFormat;
+use super::volumes;
 use ottla_node::{BadConfig, Config, FLAG_KEYS, Http, Storage};
 
 /// The configuration from all its sources, and the environment variables that look like settings and are none.
@@ -37,6 +38,7 @@ pub(super) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
         return Err(BadConfig::new("--memory", "it cannot be used with --set log.dirs"));
     }
     config.check_storage()?;
+    volumes::settle_folder(&mut config)?;
     check_cluster(&config)?;
     Ok((config, unknown))
 }

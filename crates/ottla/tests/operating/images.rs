@@ -351,3 +351,26 @@ fn the_settings_of_another_machine_are_printed_although_its_name_does_not_resolv
     assert!(output.status.success() && warning.contains("cannot listen on kkk"), "{warning}");
     assert!(settings.contains("listeners = PLAINTEXT://kkk"), "{settings}");
 }
+
+/// `/dev/shm` stands for the volume, because it is a mount of its own that needs no privileges.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn the_volume_of_a_kafka_image_gets_the_log_unless_the_data_is_elsewhere() {
+    let dockerfile = include_str!("../../../../Dockerfile");
+    let (variable, _) =
+        dockerfile.split_whitespace().find_map(|word| word.split_once("=/var/lib/kafka/data:")).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let volume = tempfile::tempdir_in("/dev/shm").unwrap();
+    let data = volume.path().join("data");
+    let image = format!("OTTLA_LISTEN=127.0.0.1:0\n{variable}=/no-volume:{}", data.display());
+    let broker = start(folder.path(), &[&image]);
+    works(&broker, "", vec![]).await;
+    stop(broker);
+    assert!(data.exists() && !folder.path().join("ottla-data").exists());
+
+    let explicit = [&image, "KAFKA_LOG_DIRS=ottla-data"];
+    stop(start(folder.path(), &explicit));
+    let refusal = command(folder.path(), &[&image], "config").output().unwrap();
+    assert_eq!(refusal.status.code(), Some(1));
+    assert!(String::from_utf8(refusal.stderr).unwrap().contains("set KAFKA_LOG_DIRS"));
+}
