@@ -27,7 +27,7 @@ mod whole;
 pub use encoding::Encoding;
 pub use error::TextError;
 pub use json::unescape_json;
-pub use properties::{parse_properties, read_properties};
+pub use properties::{parse_properties, parse_property_value, read_properties};
 pub use shell::shell_word;
 pub use stream::Utf8Reader;
 pub use whole::{decode, decode_or_latin1, first_line};

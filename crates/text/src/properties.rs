@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
 const SEPARATORS: [char; 2] = ['=', ':'];
+/// It does not quote the text, which may hold a password.
+const MALFORMED_ESCAPE: &str = r"\u needs the four hex digits of a character; write a backslash as \\";
 
 /// Reads a properties file. Java reads every line as Latin-1. This function does so for the lines that are not UTF-8,
 /// so both `é` of a UTF-8 editor and `é` of `Properties.store` are `é`, and a comment never changes another line.
@@ -23,13 +25,37 @@ pub fn read_properties(source: &str, bytes: &[u8]) -> Result<BTreeMap<String, St
 pub fn parse_properties(source: &str, text: &str) -> Result<BTreeMap<String, String>, TextError> {
     let entry = |(number, line): (usize, String)| {
         let (name, value) = split_entry(&line);
-        // The message does not quote the line, which may hold a password.
-        let why = || {
-            format!(r"line {number}: \u needs the four hex digits of a character; write a backslash as \\")
-        };
-        unescape(name).zip(unescape(value)).ok_or_else(|| TextError::new(source, why()))
+        let malformed = || TextError::new(source, format!("line {number}: {MALFORMED_ESCAPE}"));
+        unescape(name).zip(unescape(value)).ok_or_else(malformed)
     };
     logical_lines(text.strip_prefix('\u{feff}').unwrap_or(text)).into_iter().map(entry).collect()
+}
+
+/// Reads the value of one entry, with the escapes and continuation lines of [`parse_properties`]. A line break without
+/// a backslash, which would end the entry in a file, stays in the value.
+///
+/// # Errors
+/// A `\u` escape is malformed, or is half of a surrogate pair.
+pub fn parse_property_value(source: &str, text: &str) -> Result<String, TextError> {
+    let mut joined = String::new();
+    let mut is_continued = true;
+    for line in text.lines() {
+        if is_continued {
+            joined.push_str(line.trim_start_matches(BLANKS));
+        } else {
+            joined.extend(["\n", line]);
+        }
+        is_continued = continues(line);
+        if is_continued {
+            joined.pop();
+        }
+    }
+    unescape(&joined).ok_or_else(|| TextError::new(source, MALFORMED_ESCAPE))
+}
+
+/// Whether a line ends with a backslash that is not escaped itself.
+fn continues(line: &str) -> bool {
+    !(line.len() - line.trim_end_matches('\\').len()).is_multiple_of(2)
 }
 
 /// The entries with their continuation lines joined, each with the number of its first line.
@@ -47,11 +73,10 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
             first = index + 1;
         }
         entry.push_str(line);
-        let backslashes = line.len() - line.trim_end_matches('\\').len();
-        if backslashes.is_multiple_of(2) {
-            entries.push((first, std::mem::take(&mut entry)));
-        } else {
+        if continues(line) {
             entry.pop();
+        } else {
+            entries.push((first, std::mem::take(&mut entry)));
         }
     }
     entries
@@ -98,7 +123,17 @@ fn unescape(text: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{parse_properties, read_properties};
+    use super::{parse_properties, parse_property_value, read_properties};
+
+    #[test]
+    fn a_value_is_read_as_in_a_file_and_keeps_its_line_breaks() {
+        for value in ["x \\\n  y=\\\"u\\\";\n", "x \\ y", r"a\\\\b", " \\u0041\\t", "a\\\r\n\tb\\", ""] {
+            let in_file = parse_properties("x", &format!("a={value}")).unwrap();
+            assert_eq!(parse_property_value("x", value).unwrap(), in_file["a"], "{value:?}");
+        }
+        assert_eq!(parse_property_value("x", "BEGIN\r\n\r\n#AA\nEND\n").unwrap(), "BEGIN\n\n#AA\nEND");
+        assert!(parse_property_value("x", r"C:\users").is_err());
+    }
 
     #[test]
     fn each_line_is_utf_8_or_latin_1() {

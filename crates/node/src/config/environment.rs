@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 
 impl Config {
     /// Takes `KAFKA_…` variables as the container images of Apache Kafka do: `_` stands for `.`, `__` for `_`, and
-    /// `___` for a hyphen. It also takes the variables of their start scripts, and reads the files that those name.
+    /// `___` for a hyphen. They write each value into a properties file, so its escapes apply.
+    /// It also takes the variables of their start scripts, and reads the files that those name.
     /// Returns the variables that name no key, so that the caller can warn.
     ///
     /// # Errors
@@ -21,7 +22,10 @@ impl Config {
         for (variable, value) in &variables {
             match key_of(variable) {
                 Some(name) if kafka::is_known(&name) => {
-                    entries.push(Entry { source: images::source(variable), name, value: value.clone() });
+                    let source = images::source(variable);
+                    let value = ottla_text::parse_property_value(&source, value)
+                        .map_err(|error| BadConfig::new(&source, error.reason))?;
+                    entries.push(Entry { source, name, value });
                 }
                 Some(_) => unknown.push(variable.clone()),
                 None => {}

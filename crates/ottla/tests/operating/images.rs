@@ -374,3 +374,23 @@ async fn the_volume_of_a_kafka_image_gets_the_log_unless_the_data_is_elsewhere()
     assert_eq!(refusal.status.code(), Some(1));
     assert!(String::from_utf8(refusal.stderr).unwrap().contains("set KAFKA_LOG_DIRS"));
 }
+
+#[tokio::test]
+async fn backslashes_in_variables_are_escapes_as_in_a_properties_file() {
+    let sasl = "
+        KAFKA_LISTENERS=X://localhost:0
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=X:SASL_PLAINTEXT
+        KAFKA_SASL_ENABLED_MECHANISMS=PLAIN";
+    // A continuation line, one that YAML has folded, escaped quotes, and a backslash in a password.
+    let jaas = r#"org.apache.kafka.common.security.plain.PlainLoginModule required \
+        user_ann="secret" \ user_bob=\"quoted\" user_eve="se\\\\cret";
+"#;
+    let folder = tempfile::tempdir().unwrap();
+    let mut serve = command(folder.path(), &[sasl], "serve --memory --http off --log-format json");
+    serve.env("KAFKA_LISTENER_NAME_X_PLAIN_SASL_JAAS_CONFIG", jaas);
+    let broker = Process::start(serve);
+    for (user, password) in [("ann", "secret"), ("bob", "quoted"), ("eve", r"se\cret")] {
+        works(&broker, "", login("SASL_PLAINTEXT", "PLAIN", user, password)).await;
+    }
+    stop(broker);
+}
