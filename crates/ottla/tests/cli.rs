@@ -14,6 +14,7 @@ mod records;
 mod redrive;
 mod registry;
 mod systemd;
+mod times;
 mod usability;
 mod user_text;
 
@@ -100,6 +101,7 @@ fn command(bootstrap: &str, line: &str) -> Command {
     command
         .args(line.split(' '))
         .env("OTTLA_BOOTSTRAP_SERVER", bootstrap)
+        .env("TZ", "UTC0")
         .env_remove("OTTLA_REGISTRY_URL")
         .env_remove("OTTLA_HTTP")
         .env_remove("CLICOLOR_FORCE")

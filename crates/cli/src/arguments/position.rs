@@ -46,7 +46,9 @@ impl FromStr for Position {
             (_, Ok(number)) if text.starts_with('-') => Ok(Position::BeforeEnd(number.unsigned_abs())),
             // `+5` reads as a shift, so it must not mean offset 5.
             (_, Ok(offset)) if !text.starts_with('+') => Ok(Position::Offset(offset)),
-            _ if text.starts_with('@') => parse_time(text).map(|time| Position::Query(Start::Time(time))),
+            _ if text.starts_with('@') || without_zone(text).is_some() => {
+                parse_time(text).map(|time| Position::Query(Start::Time(time)))
+            }
             _ => parse_time(text).map(|time| Position::Query(Start::Time(time))).map_err(|_| {
                 format!(
                     "expected beginning, end, an offset, -N for N offsets before the end, or {TIME_FORMS}"
@@ -103,11 +105,35 @@ impl Position {
     }
 }
 
-/// Parses a time into milliseconds since the Unix epoch. A time without a zone is UTC.
+/// Parses a time into milliseconds since the Unix epoch. It needs a zone, unless local time is UTC.
 pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
+    if let Some(time) = without_zone(text) {
+        check_is_unambiguous(time)?;
+    }
     let millis = time_at(text, Timestamp::now()).filter(|millis| *millis >= 0);
     let millis = millis.ok_or_else(|| format!("expected {TIME_FORMS}"))?;
     if text.starts_with('@') { check_milliseconds(millis) } else { Ok(millis) }
+}
+
+/// The date and time, if the text names no zone.
+fn without_zone(text: &str) -> Option<DateTime> {
+    // The parser of civil times ignores an offset and the name of a zone.
+    let has_zone = text.parse::<Timestamp>().is_ok() || text.contains('[');
+    text.parse().ok().filter(|_| !has_zone)
+}
+
+/// Users read local time off their clocks and UTC off Ottla's output, so either may be meant.
+fn check_is_unambiguous(time: DateTime) -> Result<(), String> {
+    let in_local_time = match TimeZone::try_system() {
+        Ok(zone) => match time.to_zoned_datetime(zone).map(|local| local.offset()) {
+            Ok(offset) if !offset.is_zero() => format!("{time}{offset}"),
+            _ => return Ok(()),
+        },
+        // TZ names a zone whose rules are not installed, as in the container image.
+        Err(_) if std::env::var_os("TZ").is_some_and(|name| !name.is_empty()) => "add its offset".to_owned(),
+        Err(_) => return Ok(()),
+    };
+    Err(format!("the time has no zone; write {time}Z for UTC, or {in_local_time} for local time"))
 }
 
 fn time_at(text: &str, now: Timestamp) -> Option<i64> {
@@ -122,11 +148,8 @@ fn time_at(text: &str, now: Timestamp) -> Option<i64> {
         now.to_zoned_datetime(TimeZone::UTC).checked_add(text.parse::<Span>().ok()?).ok()?.timestamp()
     } else if let Ok(time) = text.parse() {
         time
-    } else if text.contains('[') {
-        // The parser below would ignore the name of a zone.
-        return None;
     } else {
-        text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp()
+        without_zone(text)?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp()
     };
     Some(time.as_millisecond())
 }

@@ -41,7 +41,7 @@ pub(crate) struct RestoreCommand {
     /// Restore the state just before this time: -15m, 2026-01-31T12:00Z, @MILLISECONDS, or a value from
     /// `ottla history`.
     ///
-    /// A time without a zone is in UTC. The time must be within the broker's ottla.history.ms. Transactions that were
+    /// The time must be within the broker's ottla.history.ms. Transactions that were
     /// open at that time are aborted in the copy.
     #[arg(long, value_name = "TIME", value_parser = parse_point, allow_hyphen_values = true, conflicts_with = "resume")]
     until: Option<RestorePoint>,

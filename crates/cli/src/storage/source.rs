@@ -104,7 +104,7 @@ impl Source {
                 time_text(window.start().0),
                 time_text(window.end().0)
             ))
-            .remedy("Choose a time in that range; a time without a zone is in UTC."),
+            .remedy("Choose a time in that range."),
             TimelineError::Ambiguous(ref positions) => {
                 let points =
                     positions.iter().map(|at| point_text(RestorePoint { time, position: Some(*at) }));

@@ -2,7 +2,7 @@
 
 use super::CHANGE_TIMEOUT;
 use crate::arguments::lookup::{PartitionFlag, TopicSelection};
-use crate::arguments::position::{PartitionOffset, Position, parse_time};
+use crate::arguments::position::{PartitionOffset, Position, now_ms, parse_time, time_text};
 use crate::failure::{Failure, refused};
 use crate::output::out::Out;
 use crate::output::terminal::say;
@@ -11,6 +11,8 @@ use ottla_client::{Client, Isolation, Start, Topic};
 use ottla_wire::messages::DeleteRecordsRequest;
 use ottla_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use serde_json::json;
+
+const DELETE_ALL: &str = "Nothing was deleted; use --before end to delete all records.";
 
 /// Show the earliest and latest offset of each partition, or look up an offset by time.
 ///
@@ -36,7 +38,7 @@ pub(super) struct DeleteRecords {
     selection: TopicSelection,
     #[command(flatten)]
     partitions: PartitionFlag,
-    /// The first position to keep: end, an offset, -N for N offsets before the end, or a time (-7d, 2026-01-31).
+    /// The first position to keep: end, an offset, -N for N offsets before the end, or a time (-7d, 2026-01-31T12:00Z).
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
     before: Position,
     /// Show what would be deleted without deleting anything.
@@ -105,6 +107,11 @@ impl DeleteRecords {
         client: &Client,
         topics: &'t [Topic],
     ) -> Result<Vec<(&'t Topic, PartitionOffset)>, Failure> {
+        if let Position::Query(Start::Time(time)) = self.before
+            && time > now_ms()
+        {
+            return Err(Failure::new(format!("{} is in the future", time_text(time))).remedy(DELETE_ALL));
+        }
         let mut plan = Vec::new();
         for topic in topics {
             let name = &topic.name;
@@ -113,8 +120,7 @@ impl DeleteRecords {
                 let PartitionOffset { partition, offset, end, .. } = at;
                 if offset > end {
                     let what = format!("{name}[{partition}] ends at {end}, before offset {offset}");
-                    return Err(Failure::new(what)
-                        .remedy("Nothing was deleted; use --before end to delete all records."));
+                    return Err(Failure::new(what).remedy(DELETE_ALL));
                 }
                 plan.push((topic, at));
             }
