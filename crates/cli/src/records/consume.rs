@@ -14,8 +14,8 @@ use crate::failure::Failure;
 use crate::output::out::{Out, wants_colour};
 use crate::output::pretty;
 use crate::output::terminal::say;
-use crate::registry::decoder::{DecodedRecord, Decoder, RecordPart};
-use crate::registry::locator::{Need, RegistryFlags};
+use crate::registry::decoder::{DecodedRecord, RecordPart};
+use crate::registry::locator::RegistryFlags;
 use crate::signals::stop_signal;
 use clap::{Args, ValueEnum};
 use console_flags::{ConsoleFlags, ConsoleFormat};
@@ -173,22 +173,13 @@ impl Consume {
 
     fn selector(&self, cluster: &ClusterAccess) -> Result<Selector<'_>, Failure> {
         let locator = self.registry.locator(cluster)?;
-        let mut parts = vec![RecordPart::Key, RecordPart::Value];
-        // Require decoding for filters, so that undecodable records are not mistaken for non-matches.
-        let need = match self.decode || locator.has_url() {
-            true if parts.iter().any(|part| self.filter.reads(*part)) => Need::Required,
-            true => Need::Preferred,
-            false => Need::Optional,
-        };
         let prints = |part| match &self.console_format {
             Some(console) => console.prints(part),
             None => self.connect.is_json() || self.format.prints(part),
         };
         let prints_json = |part| self.rendering().decoded && prints(part);
-        parts.retain(|part| {
-            self.filter.reads(*part) || self.format.prints_schema(*part) || prints_json(*part)
-        });
-        Ok(Selector { filter: &self.filter, decoder: Decoder::new(locator, need), parts })
+        let is_printed = |part| self.format.prints_schema(part) || prints_json(part);
+        Ok(Selector::new(&self.filter, locator, self.decode, is_printed))
     }
 
     fn isolation(&self) -> Isolation {

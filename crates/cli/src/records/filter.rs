@@ -26,6 +26,10 @@ pub(super) struct RecordFilter {
     /// operators are =, !=, <, <=, > and >=; combine conditions with `and` and `or`.
     #[arg(long = "where", value_name = "CONDITION", value_parser = filter_or_literal, help_heading = "Filters")]
     fields: Vec<Filter>,
+    /// Filter keys and values as plain bytes if they appear to have a schema but cannot be decoded. Without this flag,
+    /// the command fails at such a record, because it may be a match.
+    #[arg(long, help_heading = "Filters")]
+    pub(super) allow_undecoded: bool,
     /// The paths of `fields` that no record has had; none before the first record.
     #[arg(skip)]
     unseen_paths: RefCell<Option<BTreeSet<String>>>,

@@ -9,8 +9,7 @@ use crate::connection::Connect;
 use crate::failure::{Failure, refused};
 use crate::output::out::{Out, counted};
 use crate::output::terminal::say;
-use crate::registry::decoder::{Decoder, RecordPart};
-use crate::registry::locator::{Need, RegistryFlags};
+use crate::registry::locator::RegistryFlags;
 use clap::Args;
 use ottla_admin::dead_letter::Origin;
 use ottla_admin::redriven::{RedrivenOffsets, group_of};
@@ -78,14 +77,9 @@ impl Redrive {
         let cluster = self.connect.access()?;
         let client = cluster.client().await?;
         let locator = self.registry.locator(&cluster)?;
-        let need = if locator.has_url() { Need::Required } else { Need::Optional };
-        let parts = [RecordPart::Key, RecordPart::Value]
-            .into_iter()
-            .filter(|part| self.filter.reads(*part))
-            .collect();
         let mut running = RunningRedrive {
             options: &self,
-            selector: Selector { filter: &self.filter, decoder: Decoder::new(locator, need), parts },
+            selector: Selector::new(&self.filter, locator, false, |_| false),
             originals: RangeReader::new(&client),
             producer: match self.dry_run {
                 true => None,

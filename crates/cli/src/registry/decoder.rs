@@ -12,7 +12,7 @@ use crate::failure::Failure;
 use crate::json_text::with_member;
 use crate::output::terminal::say;
 use cache::{CachedSchema, Lookup, Lookups, SchemaCache};
-use ottla_registry_formats::framing::{self, SchemaKey};
+use ottla_registry_formats::framing::{self, FramedValue, SchemaKey};
 use ottla_types::registry::SchemaId;
 use requests::{fetch, keys_of_topic};
 use serde_json::{Value, json};
@@ -124,6 +124,12 @@ impl DecodedRecord {
     }
 }
 
+/// The schema that the bytes or their header appear to name, and the payload.
+pub(crate) fn unframe<'a>(bytes: &'a [u8], header: Option<&[u8]>) -> Option<FramedValue<'a>> {
+    // Small big-endian numbers begin with five zeros.
+    framing::unframe(bytes, header).filter(|framed| !matches!(framed.key, SchemaKey::Id(SchemaId(..=0))))
+}
+
 impl Decoder {
     pub(crate) fn new(locator: Locator, need: Need) -> Decoder {
         Decoder {
@@ -145,11 +151,7 @@ impl Decoder {
         bytes: &[u8],
         header: Option<&[u8]>,
     ) -> Result<Option<DecodedPart>, Failure> {
-        let Some(framed) = framing::unframe(bytes, header) else { return Ok(None) };
-        // Small big-endian numbers begin with five zeros.
-        if matches!(framed.key, SchemaKey::Id(SchemaId(..=0))) {
-            return Ok(None);
-        }
+        let Some(framed) = unframe(bytes, header) else { return Ok(None) };
         let lookup = Lookup { key: framed.key, subject: format!("{topic}-{}", part.name()) };
         let cached = match self.schemas.get(&lookup) {
             Some(cached) => cached,

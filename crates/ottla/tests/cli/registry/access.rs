@@ -122,6 +122,30 @@ fn the_registry_of_a_secured_broker_gets_its_login_only_on_request() {
         "{unasked:?}"
     );
     assert_eq!(consume("--decode").out, "{\"id\":1}\n");
+    assert_eq!(consume("--where id=1 -f %o").out, "0");
+}
+
+#[test]
+fn a_filter_does_not_pass_over_a_record_that_it_cannot_decode() {
+    let mut world = World::with_order();
+    let registry = std::mem::take(&mut world.registry);
+    for line in ["consume t -e -g g --where id=1", "consume t -e --grep id", "redrive t --to t --where id=1"]
+    {
+        let ended = world.run(line, "");
+        assert!(ended.status == 1 && ended.err.contains("value at offset 0 of t[0]"), "{line}: {ended:?}");
+    }
+    assert_eq!(world.broker.committed_offset("g", "t", 0).unwrap(), None);
+    assert_eq!(world.run("consume t -e -o json --grep-key k", "").status, 0);
+
+    // An id of another registry, and bytes that don't match their schema.
+    world.registry = registry;
+    world.produce_hex(["000000000902", "0000000001ff", "000000000102"]);
+    for offset in [1, 2] {
+        let ended = world.run(&format!("consume t -e --from {offset} --where id=1"), "");
+        assert!(ended.status == 1 && ended.err.contains(&format!("at offset {offset} of")), "{ended:?}");
+    }
+    let allowed = world.run("consume t -e --where id=1 --allow-undecoded -f %o", "");
+    assert_eq!((allowed.status, allowed.out.as_str()), (0, "03"));
 }
 
 #[test]
