@@ -106,6 +106,9 @@ pub(crate) struct Produce {
     schemas: SchemaFlags,
     #[command(flatten)]
     console: ConsoleFlags,
+    /// Whether a line without the key delimiter is an error, as in kafka-console-producer.
+    #[arg(skip)]
+    requires_key: bool,
     #[arg(skip)]
     serializers: Serializers,
 }
@@ -130,7 +133,10 @@ fn delimiter(text: &str) -> Result<Bytes, String> {
 impl Produce {
     pub(crate) async fn run(mut self, out: &mut Out) -> Result<(), Failure> {
         self.topic = self.console.topic_flag.take().unwrap_or(self.topic);
-        self.key_delimiter = self.console.key_delimiter()?.or(self.key_delimiter);
+        if let Some(separator) = self.console.key_delimiter()? {
+            self.key_delimiter = Some(separator);
+            self.requires_key = true;
+        }
         self.check_flags()?;
         let key = self.fixed_key()?;
         let is_exact = self.exact || (self.input == InputForm::Whole && !self.schemas.has_value_schema());
@@ -293,6 +299,11 @@ impl Produce {
             InputForm::Json => json_record::parse(&line, self.tombstones, &self.serializers.parts())?,
             InputForm::Text | InputForm::Whole => (None, self.split_key(line)),
         };
+        if self.requires_key && record.key.is_none() {
+            return Err(
+                "it has no key.separator; to send such lines without a key, use --key-delimiter".to_owned()
+            );
+        }
         record.key = key.or(record.key);
         record.value.take_if(|value| self.tombstones && value.is_empty());
         self.serializers.encode(&mut record)?;
