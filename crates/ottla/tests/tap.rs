@@ -402,6 +402,18 @@ fn the_command_shows_trees() {
 }
 
 #[test]
+fn only_its_owner_can_read_a_capture_file() {
+    use std::os::unix::fs::PermissionsExt;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("tap.pcapng");
+    for state in ["new", "readable by all"] {
+        command(&["--pcapng", path.to_str().unwrap()]);
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600, "{state}");
+        std::fs::set_permissions(&path, PermissionsExt::from_mode(0o644)).unwrap();
+    }
+}
+
+#[test]
 fn the_command_writes_a_capture_file() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("tap.pcapng");

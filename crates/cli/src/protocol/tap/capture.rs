@@ -5,9 +5,10 @@ use ottla_microscope::conversation::{Connection, Time};
 use ottla_tap::RelayedFrame;
 use ottla_wire::tables::Direction;
 use std::collections::BTreeMap;
-use std::fs::File;
+use std::fs::{File, Permissions};
 use std::io::{self, BufWriter, Write};
 use std::net::SocketAddr;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -25,7 +26,7 @@ impl Capture {
     /// Creates a file.
     pub(super) fn create(path: &Path) -> io::Result<Capture> {
         let writer = PcapngWriter::new();
-        let mut to = BufWriter::new(File::create(path)?);
+        let mut to = BufWriter::new(create_private(path)?);
         to.write_all(&writer.header())?;
         Ok(Capture { to, writer, connections: BTreeMap::new() })
     }
@@ -61,6 +62,18 @@ impl Capture {
     pub(super) fn flush(&mut self) -> io::Result<()> {
         self.to.flush()
     }
+}
+
+/// Creates or empties a file that only its owner can read, because the frames contain records.
+fn create_private(path: &Path) -> io::Result<File> {
+    const MODE: u32 = 0o600;
+    let file = File::options().write(true).create(true).truncate(true).mode(MODE).open(path)?;
+    let metadata = file.metadata()?;
+    // An earlier capture may have another mode. A pipe or a device keeps its own.
+    if metadata.is_file() && metadata.permissions().mode() & 0o077 != 0 {
+        file.set_permissions(Permissions::from_mode(MODE))?;
+    }
+    Ok(file)
 }
 
 fn time(at: SystemTime) -> Time {
