@@ -56,3 +56,13 @@ def test_a_note_fails_only_the_strict_assertion(ottla):
     ottla.assert_no_warnings()
     with pytest.raises(AssertionError, match="isolation.level=read_committed"):
         ottla.assert_no_warnings(strict=True)
+
+
+def test_a_warning_outlasts_restarts(ottla):
+    ottla.run("demo", "--mistake", "--keep", f"--http={ottla._console_url}")
+    ottla.kill()
+    ottla.restart()
+    ottla.restart()
+    assert [finding["code"] for finding in ottla.findings()] == ["auto-commit"]
+    with pytest.raises(AssertionError, match="enable.auto.commit=false"):
+        ottla.assert_no_warnings()

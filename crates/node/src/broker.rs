@@ -28,6 +28,7 @@ pub struct Broker {
     sockets: Sockets,
     environment: Environment,
     faults: Faults,
+    lapsed_findings: testing::LapsedFindings,
     node: Node,
 }
 
@@ -79,7 +80,8 @@ impl Broker {
                 server.adopt(connections.and_then(Expiring::take).unwrap_or_default());
                 let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
                 let addresses = names.zip(Server::local_addrs(server)).collect();
-                return Ok(Broker { config, addresses, sockets, environment, faults, node });
+                let lapsed_findings = testing::LapsedFindings::default();
+                return Ok(Broker { config, addresses, sockets, environment, faults, lapsed_findings, node });
             }
             start = next_role(&config, &environment, node, sockets, connections)?;
         }

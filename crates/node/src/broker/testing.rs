@@ -10,11 +10,23 @@ use ottla_core::Shard;
 use ottla_core::groups::GroupState;
 use ottla_core::offsets::OffsetLookup;
 use ottla_core::partitions::Isolation;
-use ottla_doctor::Finding;
+use ottla_doctor::{Finding, RETENTION_MS};
 use ottla_types::Millis;
+use std::cmp::Reverse;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// The findings that the broker has forgotten because the test killed it or moved its clock.
+#[derive(Debug, Default)]
+pub(super) struct LapsedFindings(Mutex<Vec<Finding>>);
+
+impl LapsedFindings {
+    fn lock(&self) -> MutexGuard<'_, Vec<Finding>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 /// # Methods for tests
 ///
@@ -110,10 +122,13 @@ impl Broker {
         }
     }
 
-    /// The mistakes with transactions and offsets that the broker has noticed in its clients, warnings first. A restart
-    /// clears them.
+    /// The mistakes with transactions and offsets that the broker has noticed in its clients, warnings first.
+    /// It includes those from before [`Broker::restart`] and [`Broker::advance_clock`].
     pub fn findings(&self) -> Result<Vec<Finding>, TestError> {
-        Ok(self.node.block_on(self.context()?.diagnosis(None)).map_err(error)?.findings)
+        let mut findings = self.node.block_on(self.context()?.diagnosis(None)).map_err(error)?.findings;
+        findings.extend(self.lapsed_findings.lock().iter().cloned());
+        findings.sort_by_key(|finding| Reverse(finding.severity));
+        Ok(findings)
     }
 
     /// Asserts that no client has made a mistake that keeps it from processing each record exactly once.
@@ -153,6 +168,7 @@ impl Broker {
     /// Moves the broker's clock forward, and returns when the timers that became due have fired: transactions and
     /// sessions time out, and locks and offsets expire. Fetch waits, quotas and logins still use real time.
     pub fn advance_clock(&self, span: Duration) -> Result<(), TestError> {
+        let mut lapsed = self.context()?.own_findings();
         // A run of the state machine reads the clock when it begins, so a read may still see the old time.
         let before = self.read(|_, now| now)?;
         let target = before.after(self.environment.skipped_time.add(span));
@@ -161,6 +177,9 @@ impl Broker {
             .read(move |shard, now| now < target || shard.deadline().is_some_and(|due| due <= target))?
         {
         }
+        let now = self.read(|shard, now| shard.wall(now))?;
+        lapsed.retain(|finding| now.0 - finding.last_seen_ms >= RETENTION_MS);
+        self.lapsed_findings.lock().extend(lapsed);
         Ok(())
     }
 
@@ -169,6 +188,9 @@ impl Broker {
     ///
     /// The ports stay bound, so that no other test can take them. New connections wait for [`Broker::restart`].
     pub fn kill(&mut self) {
+        if let Ok(context) = self.context() {
+            self.lapsed_findings.lock().extend(context.own_findings());
+        }
         self.node.kill();
     }
 

@@ -62,7 +62,21 @@ fn the_mistake_of_the_demo_is_a_warning_everywhere_until_it_expires() {
     assert!(panic.downcast_ref::<String>().unwrap().contains("offset 2 of"));
 
     world.0.advance_clock(Duration::from_secs(3600)).unwrap();
-    world.0.assert_no_findings();
+    assert!(world.out(&format!("doctor {http} --strict"), "").ends_with("No findings in the last hour.\n"));
+}
+
+#[test]
+fn a_test_keeps_the_findings_from_before_a_restart_or_a_jump_of_the_clock() {
+    let (mut world, http) = broker_with_console();
+    let codes = |world: &TestBroker| Vec::from_iter(world.0.findings().unwrap().iter().map(|one| one.code));
+    world.out(&format!("demo --mistake --keep {http}"), "");
+    world.0.restart().unwrap();
+    assert_eq!(codes(&world), [FindingCode::AutoCommit]);
+    world.out(&format!("demo --mistake --keep {http}"), "");
+    for seconds in [1, 3600] {
+        world.0.advance_clock(Duration::from_secs(seconds)).unwrap();
+        assert_eq!(codes(&world), [FindingCode::AutoCommit; 2]);
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ import re
 import subprocess
 import tempfile
 from importlib import metadata
+from typing import NamedTuple
 
 __all__ = ["Broker", "binary"]
 
@@ -13,6 +14,13 @@ __all__ = ["Broker", "binary"]
 def binary() -> str:
     """The path of the `ottla` program: OTTLA_BINARY, or the one of this package."""
     return os.environ.get("OTTLA_BINARY") or next(str(file.locate()) for file in metadata.files("ottla") if file.name == "ottla")
+
+
+class _Report(NamedTuple):
+    """The findings of one process, and how `ottla doctor` prints them."""
+
+    findings: list[dict[str, object]]
+    text: str
 
 
 class Broker:
@@ -29,6 +37,9 @@ class Broker:
         # Such variables configure the application under test, or another broker.
         self._environment = {name: value for name, value in os.environ.items() if not name.startswith(("KAFKA_", "OTTLA_"))}
         self._folder = tempfile.TemporaryDirectory(prefix="ottla-")
+        # The broker keeps its findings only in memory.
+        self._earlier_reports: list[_Report] = []
+        self._unread = ""
         self._start()
 
     def _start(self):
@@ -54,15 +65,24 @@ class Broker:
         self.run("topic", "create", name, f"--partitions={partitions}")
 
     def findings(self) -> list[dict[str, object]]:
-        """The mistakes with transactions and offsets that the broker has noticed since it last started."""
-        return list(json.loads(self._doctor("--output=json").stdout)["findings"])
+        """The mistakes with transactions and offsets that the broker has noticed, including those before a restart."""
+        return [finding for report in self._reports() for finding in report.findings]
 
     def assert_no_warnings(self, strict: bool = False) -> None:
         """Fails if a client has made a mistake that breaks exactly-once. With `strict`, notes fail too."""
         __tracebackhide__ = True
-        result = self._doctor(*(["--strict"] if strict else []))
-        if result.returncode != 0:
-            raise AssertionError(f"the application may not be exactly-once:\n\n{result.stdout}")
+        texts = [report.text for report in self._reports() if any(strict or one["severity"] == "warning" for one in report.findings)]
+        if texts:
+            raise AssertionError("the application may not be exactly-once:\n\n" + "\n".join(texts))
+
+    def _reports(self) -> list[_Report]:
+        if self._unread:
+            raise RuntimeError(f"the findings from before a restart could not be read: {self._unread}")
+        return [*self._earlier_reports, self._report()]
+
+    def _report(self) -> _Report:
+        findings = json.loads(self._doctor("--output=json").stdout)["findings"]
+        return _Report(findings, self._doctor().stdout if findings else "")
 
     def _doctor(self, *flags: str) -> "subprocess.CompletedProcess[str]":
         command = [binary(), "doctor", f"--http={self._console_url}", *flags]
@@ -72,7 +92,16 @@ class Broker:
         return result
 
     def kill(self):
-        """Ends the process with SIGKILL. The data stays."""
+        """Ends the process with SIGKILL. The data and the findings stay."""
+        if self._process.returncode is None:
+            try:
+                self._earlier_reports.append(self._report())
+            except RuntimeError as error:
+                # A console that requires a login must not keep a test from restarting its broker.
+                self._unread = str(error)
+        self._end_process()
+
+    def _end_process(self) -> None:
         with self._process:
             self._process.kill()
 
@@ -83,7 +112,7 @@ class Broker:
 
     def close(self):
         """Ends the broker and deletes its data."""
-        self.kill()
+        self._end_process()
         self._folder.cleanup()
 
     def __enter__(self):
