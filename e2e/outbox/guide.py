@@ -18,10 +18,10 @@ def first_record_and_example(world):
     printed = ""
     for block in re.findall("```sh\n(.*?)\n```", (ROOT / "docs/guide/outbox.md").read_text(), re.DOTALL):
         # Only the addresses differ from the page.
-        if block.startswith("ottla serve"):
+        if "ottla serve" in block:
             block = block.replace("postgres://ottla@localhost/shop", world.db.url("ottla"))
             addresses = f"--listen=127.0.0.1:{node.port} --http=127.0.0.1:{node.http_port} --registry=off"
-            node.process = world.spawn("broker-guide", ["bash", "-c", f"exec {block} {addresses}"], env=environment, cwd=world.folder)
+            node.process = world.spawn("broker-guide", ["bash", "-c", f"exec env {block} {addresses}"], env=environment, cwd=world.folder)
             world.await_state("streaming")
         else:
             block = re.sub("^(ottla \\w+)", f"\\1 -b {world.bootstrap}", block, flags=re.MULTILINE)

@@ -2,6 +2,7 @@
 
 pub(crate) mod lookup;
 pub(crate) mod position;
+pub(crate) mod secrets;
 
 /// Parses `NAME=VALUE`.
 pub(crate) fn name_and_value(text: &str) -> Result<(String, String), String> {

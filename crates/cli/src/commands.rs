@@ -4,6 +4,7 @@ mod grouped_help;
 mod manual;
 
 use crate::admin::{acl, cluster, doctor, group, health, outbox, quota, schema, top, topic, txn, user};
+use crate::arguments::secrets;
 use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::say;
@@ -136,7 +137,7 @@ fn parse(words: impl IntoIterator<Item = impl Into<OsString>>) -> Arguments {
 pub fn main(commit: &'static str) -> ExitCode {
     let started = Instant::now();
     build_info::set_commit(commit);
-    match parse(std::env::args_os()).command {
+    match parse(secrets::hide_and_read()).command {
         Some(AnyCommand::Serve(args)) => serve::run(&args, started),
         Some(AnyCommand::Cluster(command)) => run(command),
         None => {

@@ -394,3 +394,20 @@ async fn backslashes_in_variables_are_escapes_as_in_a_properties_file() {
     }
     stop(broker);
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn secrets_in_arguments_take_effect_and_leave_the_process_list() {
+    let sasl = "
+        KAFKA_LISTENERS=SASL_PLAINTEXT://localhost:0
+        KAFKA_SASL_ENABLED_MECHANISMS=PLAIN";
+    let jaas = r#"org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="sesame";"#;
+    let folder = tempfile::tempdir().unwrap();
+    let mut serve = command(folder.path(), &[sasl], "serve --memory --http off --log-format json");
+    serve.args(["--set", &format!("sasl.jaas.config={jaas}"), "--set=ssl.key.password=sesame"]);
+    let broker = Process::start(serve);
+    works(&broker, "", login("SASL_PLAINTEXT", "PLAIN", "ann", "sesame")).await;
+    let shown = std::fs::read_to_string(format!("/proc/{}/cmdline", broker.process.child.id())).unwrap();
+    assert!(shown.contains("--set\0sasl.jaas.config=") && !shown.contains("sesame"), "{shown}");
+    stop(broker);
+}
