@@ -86,17 +86,6 @@ impl FieldPath {
 }
 
 impl Filter {
-    /// Parses `PATH=VALUE` with no other syntax: dots split the path, and everything after the first `=` is the value.
-    pub fn literal(text: &str) -> Option<Filter> {
-        let (path, value) = text.split_once('=').filter(|(path, _)| !path.is_empty())?;
-        let path = FieldPath { text: path.to_owned(), steps: path.split('.').map(str::to_owned).collect() };
-        let condition = |operand| vec![Condition { path: path.clone(), operator: Operator::Equal, operand }];
-        let quoted = serde_json::from_str(value).ok().map(|text| Operand { text, number: None, json: None });
-        Some(Filter {
-            alternatives: quoted.into_iter().chain([syntax::bare_operand(value)]).map(condition).collect(),
-        })
-    }
-
     /// The fields that its conditions look at.
     pub fn fields(&self) -> impl Iterator<Item = &FieldPath> {
         self.alternatives.iter().flatten().map(|condition| &condition.path)
@@ -276,15 +265,6 @@ mod tests {
             "id=7 and",
         ] {
             assert!(filter.parse::<Filter>().is_err(), "{filter}");
-        }
-    }
-
-    #[test]
-    fn a_literal_filter_has_no_operators() {
-        let record = br#"{"t": "R&&D", "u": "~home", "a(b)": {"c*": 2.0}, "q": "'x", "n!": "y"}"#;
-        for text in ["t=R&&D", "u=~home", "a(b).c*=2", "q='x", r#"n!="y""#] {
-            let filter = Filter::literal(text).unwrap();
-            assert!(filter.matches(&[record]) && !filter.matches(&[br#"{"t": "R", "u": "home"}"#]), "{text}");
         }
     }
 

@@ -175,7 +175,7 @@ fn operand(text: &str) -> Result<Operand, String> {
     Ok(bare_operand(text))
 }
 
-pub(super) fn bare_operand(text: &str) -> Operand {
+fn bare_operand(text: &str) -> Operand {
     let number = ExactNumber::parse(text);
     let json = serde_json::from_str::<Value>(text).ok().filter(|_| number.is_none());
     Operand { text: text.to_owned(), number, json }

@@ -24,7 +24,7 @@ pub(super) struct RecordFilter {
     grep_header: Vec<Regex>,
     /// Only include records whose JSON value meets a condition, such as customer.country=CZ or 'items[0].count>=2'. The
     /// operators are =, !=, <, <=, > and >=; combine conditions with `and` and `or`.
-    #[arg(long = "where", value_name = "CONDITION", value_parser = filter_or_literal, help_heading = "Filters")]
+    #[arg(long = "where", value_name = "CONDITION", help_heading = "Filters")]
     fields: Vec<Filter>,
     /// Filter keys and values as plain bytes if they appear to have a schema but cannot be decoded. Without this flag,
     /// the command fails at such a record, because it may be a match.
@@ -81,17 +81,6 @@ impl RecordFilter {
             ));
         }
     }
-}
-
-/// Scripts can pass arbitrary text after `PATH=`, so text that does not parse as a filter is compared literally.
-fn filter_or_literal(text: &str) -> Result<Filter, String> {
-    text.parse().or_else(|why: String| {
-        let Some((filter, (path, value))) = Filter::literal(text).zip(text.split_once('=')) else {
-            return Err(why);
-        };
-        say(format!("--where compares the field {path:?} with the literal text {value:?}, because {why}"));
-        Ok(filter)
-    })
 }
 
 /// A null key or value matches no pattern. JSON matches as it is written, and with its escapes resolved. Bytes with

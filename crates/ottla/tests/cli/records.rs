@@ -137,12 +137,12 @@ fn files_are_sent_by_line_or_whole() {
 }
 
 #[test]
-fn a_condition_that_is_no_valid_filter_matches_literally_with_a_remark() {
+fn a_value_that_looks_like_syntax_needs_quotes() {
     let broker = TestBroker::new();
     broker.out("produce t", "{\"t\":\"R&&D\"}\n{\"t\":\"~home\"}\n{\"t\":\"a||b\"}\n{\"t\":\"=1\"}\n");
     for value in ["R&&D", "~home", "a||b"] {
-        let result = broker.run(&format!("consume t -e --where t={value}"), "");
-        assert_eq!((result.status, result.out), (0, format!("{{\"t\":\"{value}\"}}\n")));
-        assert_eq!(result.err.matches("literal text").count(), 1, "{}", result.err);
+        assert_eq!(broker.run(&format!("consume t -e --where t={value}"), "").status, 2, "{value}");
+        let found = broker.out(&format!("consume t -e --where t='{value}'"), "");
+        assert_eq!(found, format!("{{\"t\":\"{value}\"}}\n"));
     }
 }
