@@ -234,11 +234,12 @@ async fn a_transaction_that_hangs_is_shown_and_ended() {
     assert!(fenced.commit().await.is_err());
     assert_eq!(world.json("topic offsets t")[0]["stable"], 2);
 
-    let _hanging = leave_open(&world, "y").await;
+    let mut aborted = leave_open(&world, "y").await;
     assert!(
         world.err("txn abort -t t -p 0 --start-offset 0").contains("no open transaction starts at offset 0")
     );
-    world.out("txn abort -t t -p 0 --start-offset 2", "");
+    assert_eq!(world.run("txn abort -t t -p 0 --start-offset 2", "").status, 0);
+    assert!(aborted.commit().await.is_err());
     assert_eq!(world.json("topic offsets t")[0]["stable"], 4);
     assert_eq!(world.out("consume t -e -i read_uncommitted", ""), "open\nopen\n");
     assert_eq!(world.out("consume t -e", ""), "");

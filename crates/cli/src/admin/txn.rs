@@ -10,6 +10,7 @@ use crate::arguments::position::now_ms;
 use crate::connection::Connect;
 use crate::failure::{Failure, refused};
 use crate::output::out::{Out, numbers};
+use crate::output::terminal::say;
 use clap::{Args, Subcommand};
 use ottla_client::{Client, Coordinator, Producer, ProducerOptions};
 use ottla_doctor::TransactionStory;
@@ -84,8 +85,8 @@ struct List {
 
 /// End a hanging transaction on one partition by writing an abort marker to it.
 ///
-/// Use this for transactions that no coordinator knows about. For a transaction that is still in progress, use
-/// `ottla txn fence` instead, because the marker would only abort the records written before it.
+/// Use this for transactions that no coordinator knows about. If the transaction still has a transactional id, the
+/// command aborts all of it and fences its producer, as `ottla txn fence` does.
 #[derive(Args)]
 struct Abort {
     /// The topic with the hanging transaction.
@@ -283,6 +284,34 @@ impl Abort {
             return Err(Failure::new(what)
                 .remedy("Run `ottla txn producers` and look at TXN-START to see the open ones."));
         };
+        match open::owner_of(&ongoing(client).await?, hanging.producer_id, topic, *partition) {
+            None => self.write_marker(client, hanging).await?,
+            // After a marker on one partition, the producer could still commit the rest and see no error.
+            Some(owner) if owner.transaction_state == "Ongoing" => {
+                start_successor(client, owner).await?;
+                say(format!(
+                    "fenced transactional id {:?}, which aborts its transaction on all partitions",
+                    &*owner.transactional_id
+                ));
+            }
+            Some(owner) => {
+                let id = &*owner.transactional_id;
+                return Err(Failure::new(format!("the transaction of {id:?} is already ending")));
+            }
+        }
+        let id = hanging.producer_id;
+        let epoch = hanging.producer_epoch;
+        if json {
+            let aborted = json!({ "producer_id": id, "producer_epoch": epoch, "aborted": true });
+            return Ok(out.json(&aborted)?);
+        }
+        Ok(out.line(format!(
+            "aborted the transaction of producer {id}, epoch {epoch}, on partition {partition}"
+        ))?)
+    }
+
+    async fn write_marker(&self, client: &Client, hanging: &ProducerState) -> Result<(), Failure> {
+        let Abort { topic, partition, .. } = self;
         let marker = WritableTxnMarker {
             producer_id: hanging.producer_id,
             producer_epoch: i16::try_from(hanging.producer_epoch).unwrap_or(i16::MAX),
@@ -303,28 +332,23 @@ impl Abort {
             let about = || format!("partition {partition} of topic {topic:?}");
             refused(result.error_code, "WriteTxnMarkers", about, None)?;
         }
-        let id = hanging.producer_id;
-        let epoch = hanging.producer_epoch;
-        if json {
-            let aborted = json!({ "producer_id": id, "producer_epoch": epoch, "aborted": true });
-            return Ok(out.json(&aborted)?);
-        }
-        Ok(out.line(format!(
-            "aborted the transaction of producer {id}, epoch {epoch}, on partition {partition}"
-        ))?)
+        Ok(())
     }
 }
 
 /// Initializes a producer with the id, which fences the previous one. The id keeps its transaction timeout.
-async fn fence(client: Client, id: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
-    let known = describe(&client, id).await?;
+async fn start_successor(client: &Client, known: &DescribedTransaction) -> Result<Producer, Failure> {
     let timeout = u64::try_from(known.transaction_timeout_ms).unwrap_or(60_000);
     let options = ProducerOptions {
-        transactional_id: Some(id.to_owned()),
+        transactional_id: Some(known.transactional_id.to_string()),
         transaction_timeout: Duration::from_millis(timeout),
         ..Default::default()
     };
-    let (producer_id, epoch) = Producer::start(client, options).await?.identity();
+    Ok(Producer::start(client.clone(), options).await?)
+}
+
+async fn fence(client: Client, id: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
+    let (producer_id, epoch) = start_successor(&client, &describe(&client, id).await?).await?.identity();
     if json {
         return Ok(out.json(&json!({
             "transactional_id": id,

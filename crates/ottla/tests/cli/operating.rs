@@ -1,7 +1,7 @@
 //! Quotas, the configuration of groups, log levels, nodes, and ACLs that would match nothing.
 
 use crate::broker_process::BrokerProcess;
-use crate::cli::{TestBroker, command, finish, run};
+use crate::cli::{TestBroker, command, finish, leave_open, run};
 use ottla::Broker;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
@@ -234,4 +234,19 @@ fn files_of_windows_editors_give_the_same_passwords_offsets_and_prices() {
 
     let cost = |file: String| broker.out(&format!("cost --rate 1MB --prices {file}"), "");
     assert_eq!(cost(write("windows", utf16("put = 1.5\r\n"))), cost(write("unix", "put = 1.5\n".into())));
+}
+
+/// An ACL hides the transactional id, so that the command sees a transaction without an owner.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_without_an_owner_is_ended_with_a_marker() {
+    let builder = Broker::in_memory()
+        .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .set("allow.everyone.if.no.acl.found", "true");
+    let broker = TestBroker(builder.start().unwrap());
+    broker.out("topic create t", "");
+    let _open = leave_open(&broker, "x").await;
+    broker.run("acl add --principal User:* --deny --operation all --transactional-id x", "");
+    assert_eq!(broker.column("txn find-hanging", "remedy"), "abort");
+    broker.out("txn abort -t t -p 0 --start-offset 0", "");
+    assert_eq!(broker.column("topic offsets t", "stable"), "2");
 }

@@ -33,6 +33,22 @@ pub(in crate::admin) async fn ongoing(client: &Client) -> Result<Vec<DescribedTr
     Ok(open)
 }
 
+/// The transaction of a coordinator that includes this producer's open transaction on a partition.
+pub(super) fn owner_of<'a>(
+    known: &'a [DescribedTransaction],
+    producer_id: i64,
+    topic: &str,
+    partition: i32,
+) -> Option<&'a DescribedTransaction> {
+    known.iter().find(|txn| {
+        txn.producer_id == producer_id
+            && txn
+                .topics
+                .iter()
+                .any(|one| &*one.topic == topic && one.partitions.to_vec().contains(&partition))
+    })
+}
+
 /// An open transaction as one partition knows it.
 struct Blocker {
     topic: String,
@@ -108,13 +124,7 @@ impl Blocker {
 
     /// The row of the output; none if the transaction has an owner and is younger than `min_age_ms`.
     fn report(&self, known: &[DescribedTransaction], now_ms: i64, min_age_ms: i64) -> Option<Value> {
-        let owner = known.iter().find(|txn| {
-            txn.producer_id == self.producer.producer_id
-                && txn
-                    .topics
-                    .iter()
-                    .any(|one| *one.topic == self.topic && one.partitions.to_vec().contains(&self.partition))
-        });
+        let owner = owner_of(known, self.producer.producer_id, &self.topic, self.partition);
         let since = owner.map_or(self.producer.last_timestamp, |txn| txn.transaction_start_time_ms);
         let age_ms = now_ms.saturating_sub(since).max(0);
         if owner.is_some() && age_ms < min_age_ms {
