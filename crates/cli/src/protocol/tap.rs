@@ -28,6 +28,7 @@ use ottla_tap::{Event, RelayedFrame, Tap as Proxy, TlsOptions, listener_config_w
 use ottla_wire::tables::TableSet;
 use print::FramePrinter;
 use records::RecordWorker;
+use std::net::ToSocketAddrs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use summary::Summary;
@@ -84,6 +85,10 @@ pub(crate) struct Tap {
     /// File with the password for --listen-key on its first line.
     #[arg(long, value_name = "FILE", requires = "listen_key", help_heading = "Security")]
     listen_password_file: Option<PathBuf>,
+    /// Listen on the network although the tap has a client certificate. Any client that can reach the tap then acts
+    /// as that certificate's principal.
+    #[arg(long, help_heading = "Security")]
+    share_certificate: bool,
     #[command(flatten)]
     cluster_tls: TlsFlags,
 }
@@ -109,6 +114,9 @@ impl Tap {
         let worker = if self.raw { None } else { Some(self.record_worker(&properties)?) };
         let has_identity =
             tls.cluster.as_ref().is_some_and(|config| config.client_auth_cert_resolver.has_certs());
+        if has_identity && !self.share_certificate {
+            self.check_is_local()?;
+        }
         let capture = match self.pcapng {
             Some(path) => Some((Capture::create(&path).map_err(|e| unwritten(&path, &e))?, path)),
             None => None,
@@ -149,6 +157,20 @@ impl Tap {
             ClusterAccess { addresses: self.to.clone(), properties: properties.clone(), timeout_seconds: 0 };
         RecordWorker::start(self.registry.locator(&cluster.without_login()?)?)
             .map_err(|error| Failure::new(format!("cannot start: {error}")))
+    }
+
+    fn check_is_local(&self) -> Result<(), Failure> {
+        let addresses = self.listen.to_socket_addrs();
+        let mut addresses =
+            addresses.map_err(|error| Failure::new(format!("cannot listen on {}: {error}", self.listen)))?;
+        if addresses.all(|address| address.ip().is_loopback()) {
+            return Ok(());
+        }
+        Err(Failure::usage(format!(
+            "any client that can reach {} would use the tap's certificate",
+            self.listen
+        ))
+        .remedy("Listen on 127.0.0.1, or allow this with --share-certificate."))
     }
 
     fn tls(&self, properties: &Properties) -> Result<TlsOptions, Failure> {

@@ -208,3 +208,22 @@ fn a_response_to_no_known_request_is_relayed_and_masked() {
     let [_, capture] = tap.stop_after("matches no known request");
     assert!(contains(&capture, b"\0\0\0\x09******"));
 }
+
+#[test]
+fn the_client_certificate_is_not_offered_to_the_network() {
+    let authority = Authority::new("CA");
+    let broker = broker(&authority, "SSL");
+    let flags = "--tls-ca ca.pem --tls-cert tap.pem --tls-key tap.key";
+    let local = TapProcess::start(&authority, broker.address(), flags);
+    // An address for documentation, which no machine has.
+    let line = format!("tap --listen 192.0.2.1:0 --to {} {flags}", broker.address());
+    for (flag, expected) in [("", "--share-certificate"), ("--share-certificate", "cannot listen")] {
+        let mut tap = Command::new(env!("CARGO_BIN_EXE_ottla"));
+        let ended = tap
+            .args(format!("{line} {flag}").split_whitespace())
+            .current_dir(&local.folder)
+            .output()
+            .unwrap();
+        assert!(!ended.status.success() && contains(&ended.stderr, expected.as_bytes()), "{ended:?}");
+    }
+}
