@@ -6,6 +6,7 @@ mod manual;
 use crate::admin::{acl, cluster, doctor, group, health, outbox, quota, schema, top, topic, txn, user};
 use crate::arguments::secrets;
 use crate::failure::Failure;
+use crate::output::advice::{self, Invocation};
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
@@ -130,6 +131,11 @@ fn parse(words: impl IntoIterator<Item = impl Into<OsString>>) -> Arguments {
     let mut matches = program()
         .try_get_matches_from(&words)
         .unwrap_or_else(|_| group_subcommands(program(), GROUPS).get_matches_from(&words));
+    advice::remember(Invocation {
+        program: Arguments::command,
+        matches: matches.clone(),
+        mask: secrets::mask,
+    });
     Arguments::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.exit())
 }
 

@@ -325,20 +325,20 @@ fn remedy_for_code(code: ErrorCode) -> Option<&'static str> {
             "Use a --replication-factor no larger than the number of brokers."
         }
         ErrorCode::OFFSET_OUT_OF_RANGE => {
-            "Run `ottla topic offsets` to see where each partition begins and ends."
+            "Run `ottla topic offsets TOPIC` to see where each partition begins and ends."
         }
         ErrorCode::GROUP_ID_NOT_FOUND => "Run `ottla group list` to see the groups.",
-        ErrorCode::NON_EMPTY_GROUP => "Run `ottla group describe` to see which members to stop.",
+        ErrorCode::NON_EMPTY_GROUP => "Run `ottla group describe GROUP` to see which members to stop.",
         ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => "Run `ottla txn list` to see the transactional ids.",
         ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH => {
             "Another producer has taken over this transactional id, or the transaction timed out."
         }
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
-            "Log in as a user with an ACL on the cluster; `ottla acl add --cluster` creates one."
+            "Log in as a user with an ACL on the cluster; `ottla acl add --cluster --principal User:NAME --operation OPERATION` creates one."
         }
         ErrorCode::SECURITY_DISABLED => "Start the broker with authorizer.class.name to use ACLs.",
         ErrorCode::MESSAGE_TOO_LARGE => {
-            "Raise max.message.bytes with `ottla topic alter`, or send smaller records."
+            "Run `ottla topic alter TOPIC --config max.message.bytes=SIZE`, or send smaller records."
         }
         _ => return None,
     })

@@ -5,6 +5,7 @@
 )]
 
 mod admin;
+mod advice;
 mod closed_output;
 mod connection;
 mod doctor;

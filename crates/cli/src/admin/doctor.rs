@@ -4,6 +4,7 @@ use crate::arguments::position::{now_ms, parse_time, time_text};
 use crate::connection::console::{self, Console};
 use crate::connection::{ClusterAccess, Connect};
 use crate::failure::Failure;
+use crate::output::advice::with_connection;
 use crate::output::out::{Out, counted};
 use clap::Args;
 use ottla_client::Node;
@@ -105,7 +106,7 @@ pub(crate) fn print(findings: &[Finding], out: &mut Out) -> Result<(), Failure> 
         if number > 0 {
             out.line("")?;
         }
-        finding.lines().iter().try_for_each(|line| out.line(line))?;
+        finding.lines().iter().try_for_each(|line| out.line(with_connection(line)))?;
     }
     Ok(())
 }

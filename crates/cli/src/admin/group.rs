@@ -10,6 +10,7 @@ mod share_offsets;
 use super::configs::Resource;
 use crate::connection::Connect;
 use crate::failure::{Failure, refused};
+use crate::output::advice::with_connection;
 use crate::output::out::Out;
 use clap::{Args, Subcommand};
 use description::Description;
@@ -182,7 +183,7 @@ async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Res
         out.line(
             "Part of the lag is held back by an open transaction: read_committed consumers cannot read it yet.",
         )?;
-        out.line("Run `ottla txn find-hanging --older-than 0s` to find the transaction.")?;
+        out.line(with_connection("Run `ottla txn find-hanging --older-than 0s` to find the transaction."))?;
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use crate::connection::Connect;
 use crate::failure::{Failure, in_one_line, refused};
+use crate::output::advice::with_connection;
 use crate::output::out::Out;
 use clap::{Args, Subcommand, ValueEnum};
 use ottla_admin::outboxes;
@@ -215,7 +216,7 @@ fn describe(statuses: &[Status], json: bool, out: &mut Out) -> Result<(), Failur
     for Status { name, state, reason, .. } in statuses.iter().filter(|_| !json) {
         if let Some(reason) = reason {
             out.line("")?;
-            out.line(format!("{name} is {}: {reason}.", state.name()))?;
+            out.line(with_connection(&format!("{name} is {}: {reason}.", state.name())))?;
         }
     }
     Ok(())

@@ -9,6 +9,7 @@ use crate::arguments::lookup;
 use crate::arguments::position::now_ms;
 use crate::connection::Connect;
 use crate::failure::{Failure, refused};
+use crate::output::advice::last_argument;
 use crate::output::out::{Out, numbers};
 use crate::output::terminal::say;
 use clap::{Args, Subcommand};
@@ -281,8 +282,10 @@ impl Abort {
             let what = format!(
                 "no open transaction starts at offset {start_offset} of partition {partition} of topic {topic:?}"
             );
-            return Err(Failure::new(what)
-                .remedy("Run `ottla txn producers` and look at TXN-START to see the open ones."));
+            return Err(Failure::new(what).remedy(format!(
+                "Run `ottla txn producers {}` and look at TXN-START to see the open ones.",
+                last_argument(topic)
+            )));
         };
         match open::owner_of(&ongoing(client).await?, hanging.producer_id, topic, *partition) {
             None => self.write_marker(client, hanging).await?,

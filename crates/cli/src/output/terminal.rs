@@ -1,5 +1,6 @@
 //! Output on standard error, and escaping for terminals. All output goes through this module or `out`.
 
+use super::advice::with_connection;
 use ottla_wire::explain::{escape_line, escape_lines, is_unprintable};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use std::io::{self, Write};
@@ -12,7 +13,7 @@ const LAST_WAIT: Duration = Duration::from_secs(2);
 /// Prints a sentence of this program on standard error.
 pub(crate) fn say(text: impl AsRef<str>) {
     // `eprintln!` panics if the reader has closed standard error.
-    let _ = writeln!(io::stderr(), "ottla: {}", escape_line(text.as_ref()));
+    let _ = writeln!(io::stderr(), "ottla: {}", escape_line(&with_connection(text.as_ref())));
 }
 
 /// Does the last output of a process on a thread of its own, and gives up after two seconds: standard output or error

@@ -11,6 +11,7 @@ use crate::arguments::lookup::{PartitionFlag, TopicSelection};
 use crate::arguments::position::Position;
 use crate::connection::{ClusterAccess, Connect};
 use crate::failure::Failure;
+use crate::output::advice::last_argument;
 use crate::output::out::{Out, wants_colour};
 use crate::output::pretty;
 use crate::output::terminal::say;
@@ -191,8 +192,10 @@ impl Consume {
 
     fn member(&self, client: &Client, group: &str, topics: &[Topic]) -> Result<Reader, Failure> {
         let Position::Query(start) = self.from else {
-            return Err(Failure::new("a group cannot start from an explicit offset")
-                .remedy("Set it with `ottla group reset`, or start from beginning, end or a time."));
+            return Err(Failure::new("a group cannot start from an explicit offset").remedy(format!(
+                "Set it with `ottla group reset --create --topic TOPIC --to OFFSET {}`, or start from beginning, end or a time.",
+                last_argument(group)
+            )));
         };
         let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
         let options = GroupOptions { start, isolation: self.isolation(), ..GroupOptions::new(group, &names) };

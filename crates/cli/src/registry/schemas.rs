@@ -3,6 +3,7 @@
 use super::client::{ErrorKind, RegistryClient, RegistryError, Request, code};
 use super::subject::{Version, VersionName, context_of};
 use crate::failure::Failure;
+use crate::output::advice::last_argument;
 use ottla_registry_formats::limits::{MAX_IMPORTS, MAX_TOTAL_BYTES};
 use ottla_registry_formats::{Import, Schema, Source, Strictness};
 use ottla_types::registry::SchemaType;
@@ -122,9 +123,8 @@ impl RegistryClient {
                 }
                 failure.remedy("Run `ottla schema list` to see the subjects.").suggest(subject, known)
             }
-            Some(code::NO_VERSION) => {
-                Failure::from(error).remedy(format!("Run `ottla schema list {subject}` to see the versions."))
-            }
+            Some(code::NO_VERSION) => Failure::from(error)
+                .remedy(format!("Run `ottla schema list {}` to see the versions.", last_argument(subject))),
             _ => error.into(),
         }
     }

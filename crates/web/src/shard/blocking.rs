@@ -86,7 +86,7 @@ impl<'a> OpenTransactions<'a> {
         let Some((_, started, timeout)) = self.by_producer.get(&producer_id) else {
             return format!(
                 "producer {} has an open transaction from offset {first_offset} that does not belong to any \
-                 transactional id, so it will never time out; end it with `ottla txn abort`",
+                 transactional id, so it will never time out; `ottla txn find-hanging` prints the command that ends it",
                 producer_id.0
             );
         };

@@ -6,6 +6,7 @@ use super::{find, inspect, is_share, quoted, share_offsets};
 use crate::arguments::lookup::{self, PartitionFlag};
 use crate::arguments::position::Position;
 use crate::failure::{Failure, refused};
+use crate::output::advice::last_argument;
 use crate::output::out::{Out, numbers};
 use crate::output::terminal::say;
 use clap::{ArgGroup, Args};
@@ -81,10 +82,10 @@ impl Reset {
                 .remedy("Specify them with --topic and --to."));
         }
         if saved.is_some() {
-            warn_of_unsaved(&current, &changes);
+            warn_of_unsaved(&self.group, &current, &changes);
         }
         if !is_share && !current.is_empty() {
-            keep_metadata(client.committed_so_far(&self.group).await?, &mut changes);
+            keep_metadata(&self.group, client.committed_so_far(&self.group).await?, &mut changes);
         }
         if self.dry_run {
             say("dry run: nothing was changed");
@@ -162,7 +163,10 @@ impl Reset {
             let failure = Failure::new(format!(
                 "{name} has active members, which would continue from their own offsets"
             ))
-            .remedy("Stop them first; run `ottla group describe` to see them.");
+            .remedy(format!(
+                "Stop them first; run `ottla group describe {}` to see them.",
+                last_argument(&self.group)
+            ));
             if !self.dry_run {
                 return Err(failure);
             }
@@ -238,7 +242,7 @@ fn rows(offsets: &SavedOffsets) -> impl Iterator<Item = (&str, i32, &SavedOffset
 
 /// Metadata describes a specific offset, so it is kept if the offset is unchanged and cleared otherwise. Metadata from
 /// the file takes precedence.
-fn keep_metadata(committed: Vec<CommittedOffset>, changes: &mut SavedOffsets) {
+fn keep_metadata(group: &str, committed: Vec<CommittedOffset>, changes: &mut SavedOffsets) {
     let mut cleared = BTreeMap::<String, Vec<i32>>::new();
     for CommittedOffset { offset: at, metadata } in
         committed.into_iter().filter(|one| !one.metadata.is_empty())
@@ -252,23 +256,26 @@ fn keep_metadata(committed: Vec<CommittedOffset>, changes: &mut SavedOffsets) {
     }
     for (topic, partitions) in cleared {
         say(format!(
-            "this reset clears the metadata of {topic}[{}]; `ottla group offsets -o json` saves offsets with theirs",
-            numbers(&partitions)
+            "this reset clears the metadata of {topic}[{}]; `ottla group offsets -o json {}` saves offsets with theirs",
+            numbers(&partitions),
+            last_argument(group)
         ));
     }
 }
 
 /// A file may be meant for only some partitions, so the others keep their offsets.
-fn warn_of_unsaved(current: &OffsetMap, saved: &SavedOffsets) {
+fn warn_of_unsaved(group: &str, current: &OffsetMap, saved: &SavedOffsets) {
     for (topic, offsets) in current {
         let is_unsaved =
             |partition: &i32| saved.get(topic).is_none_or(|saved| !saved.contains_key(partition));
         let unsaved: Vec<i32> = offsets.keys().copied().filter(is_unsaved).collect();
         if !unsaved.is_empty() {
+            let partitions = Vec::from_iter(unsaved.iter().map(i32::to_string)).join(",");
             say(format!(
                 "the file does not include {topic}[{}], so those offsets are unchanged; use `ottla group \
-                 delete-offsets` to remove them",
-                numbers(&unsaved)
+                 delete-offsets --topic={topic} --partition={partitions} {}` to remove them",
+                numbers(&unsaved),
+                last_argument(group)
             ));
         }
     }

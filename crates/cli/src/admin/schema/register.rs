@@ -2,6 +2,7 @@
 
 use super::file::{FileFlags, SchemaFile};
 use crate::failure::Failure;
+use crate::output::advice::last_argument;
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use crate::registry::client::{RegistryClient, RegistryError, Request, code};
@@ -107,9 +108,8 @@ impl Check {
         if is_compatible {
             return Ok(());
         }
-        Err(Failure::faults(format!("{} is not compatible with subject {subject:?}", file.name)).remedy(
-            format!("Use `ottla schema compatibility {subject}` to view or change the compatibility level."),
-        ))
+        Err(Failure::faults(format!("{} is not compatible with subject {subject:?}", file.name))
+            .remedy(level_advice(subject)))
     }
 
     async fn verdict(&self, client: &RegistryClient, file: &SchemaFile) -> Result<Verdict, Failure> {
@@ -146,11 +146,16 @@ impl Check {
     }
 }
 
+fn level_advice(subject: &str) -> String {
+    format!(
+        "Use `ottla schema compatibility {}` to view or change the compatibility level.",
+        last_argument(subject)
+    )
+}
+
 fn refusal(error: RegistryError, file: &SchemaFile, subject: &str) -> Failure {
     match error.code() {
-        Some(code::INCOMPATIBLE) => Failure::from(error).within(&file.name).remedy(format!(
-            "Use `ottla schema compatibility {subject}` to view or change the compatibility level."
-        )),
+        Some(code::INCOMPATIBLE) => Failure::from(error).within(&file.name).remedy(level_advice(subject)),
         Some(code::INVALID_SCHEMA) => {
             Failure::from(error).within(&format!("{} as {}", file.name, file.body.type_name()))
         }

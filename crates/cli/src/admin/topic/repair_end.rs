@@ -55,7 +55,7 @@ impl RepairEnd {
         out.objects(json, &["topic", "partition", "result"], &rows)?;
         if has_unrepaired {
             return Err(Failure::new("some partitions have no record left to copy").remedy(
-                "Use `ottla produce --partition` to write a tombstone to each, with a key that the application can read.",
+                "Use `ottla produce TOPIC --partition N --key KEY --input whole --tombstones </dev/null` to write a tombstone to each, with a key that the application can read.",
             ));
         }
         Ok(())

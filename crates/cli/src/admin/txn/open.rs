@@ -4,11 +4,14 @@ use super::{DescribedTransaction, active_producers, describe, list};
 use crate::arguments::lookup;
 use crate::arguments::position::{now_ms, parse_duration_ms};
 use crate::failure::Failure;
+use crate::output::advice::{last_argument, with_connection};
 use crate::output::out::Out;
 use clap::Args;
 use ottla_client::{Client, Isolation, Start, Topic};
+use ottla_text::shell_word;
 use ottla_wire::messages::describe_producers_response::ProducerState;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// Find open transactions that block read_committed consumers, and show how to end each one.
 #[derive(Args)]
@@ -86,15 +89,25 @@ impl FindHanging {
             "remedy",
         ];
         out.objects(json, &columns, &rows)?;
-        for (remedy, arguments) in [
-            ("fence", "TRANSACTIONAL-ID"),
-            ("abort", "--topic TOPIC --partition PARTITION --start-offset START-OFFSET"),
-        ] {
-            if !json && rows.iter().any(|row| row["remedy"] == remedy) {
-                out.line(format!("to {remedy}: ottla txn {remedy} {arguments}"))?;
+        if !json {
+            for command in BTreeSet::from_iter(rows.iter().map(remedy)) {
+                out.line(with_connection(&command))?;
             }
         }
         Ok(())
+    }
+}
+
+/// The sentence with the command that ends the transaction of a row.
+fn remedy(row: &Value) -> String {
+    match row["transactional_id"].as_str() {
+        Some(id) => format!("to fence: `ottla txn fence {}`", last_argument(id)),
+        None => format!(
+            "to abort: `ottla txn abort --topic={} --partition={} --start-offset={}`",
+            shell_word(row["topic"].as_str().unwrap_or_default()),
+            row["partition"],
+            row["start_offset"]
+        ),
     }
 }
 

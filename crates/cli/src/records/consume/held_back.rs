@@ -1,5 +1,6 @@
 //! Finds the open transactions at which a reader of committed records waits.
 
+use crate::output::advice::last_argument;
 use crate::output::out::counted;
 use ottla_client::{Client, ClientError, Isolation, Start};
 use std::collections::BTreeMap;
@@ -26,9 +27,10 @@ pub(super) async fn describe(
         0 => String::new(),
         count => format!(", and in {}", counted(count, "other partition")),
     };
+    let argument = last_argument(topic);
     Ok(Some(format!(
         "an open transaction holds back the records from offset {offset} in partition {partition} of \
-         topic {topic:?}{others}. Run `ottla txn producers {topic}` to see its producer, or use \
+         topic {topic:?}{others}. Run `ottla txn producers {argument}` to see its producer, or use \
          --isolation read_uncommitted to read them"
     )))
 }
