@@ -3,6 +3,8 @@
 use crate::broker_process::BrokerProcess;
 use crate::cli::{TestBroker, command, finish, leave_open, run};
 use ottla::Broker;
+use ottla_core::config::TOPIC_KEYS;
+use ottla_pattern::JavaPattern;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader};
 
@@ -249,4 +251,20 @@ async fn a_transaction_without_an_owner_is_ended_with_a_marker() {
     assert_eq!(broker.column("txn find-hanging", "remedy"), "abort");
     broker.out("txn abort -t t -p 0 --start-offset 0", "");
     assert_eq!(broker.column("topic offsets t", "stable"), "2");
+}
+
+/// Kafka refuses to create a topic with an unknown key. e2e/witnesses/moving_back.py runs the same properties.
+#[test]
+fn the_guide_keeps_mirror_maker_from_copying_keys_that_kafka_lacks() {
+    let guide = include_str!("../../../../docs/guide/migrating.md");
+    let block = guide.split("```").find(|block| block.contains("ottla->kafka.enabled")).unwrap();
+    let properties = ottla_text::parse_properties("the guide", block).unwrap();
+    let patterns = properties["ottla->kafka.config.properties.exclude"].replace(", ", "|");
+    let excluded = JavaPattern::compile(&patterns).unwrap();
+    for key in TOPIC_KEYS.iter().filter(|key| !key.is_of_kafka()) {
+        assert_eq!(excluded.matches(key.name), Ok(true), "{}", key.name);
+    }
+    for name in ["cleanup.policy", "retention.ms", "retention.bytes", "max.message.bytes"] {
+        assert_eq!(excluded.matches(name), Ok(false), "{name}");
+    }
 }
