@@ -17,7 +17,11 @@ type Lines = BTreeSet<String>;
 const LOGIN: &str = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=\
     org.apache.kafka.common.security.plain.PlainLoginModule required username=\"admin\" password=\"admin\";";
 /// The pages of a secured broker have no forms.
-const UNSECURED: [&str; 2] = ["listeners=PLAINTEXT://127.0.0.1:0", "authorizer.class.name="];
+const UNSECURED: [&str; 3] = [
+    "listeners=PLAINTEXT://127.0.0.1:0",
+    "authorizer.class.name=",
+    "ottla.security.off=authentication,authorizer",
+];
 
 #[test]
 fn every_released_interface_exists() {

@@ -4,22 +4,14 @@ use super::Pipeline;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// Whether the pipeline gets new input while a node starts.
-#[derive(Clone, Copy)]
-enum Load {
-    Continues,
-    /// The first baseline reads slots more slowly than a busy leader writes them, so it catches up only in a lull.
-    Pauses,
-}
-
 impl Pipeline<'_> {
     /// Upgrades a cluster as its guide says. The rollback in between is promised too, and it makes each version follow
     /// a leader of the other, and take over from it.
     pub(crate) fn upgrade(&mut self, old: &Path, new: &Path) -> Result<(), String> {
         self.await_early_acks("before the upgrade")?;
-        self.replace_nodes(new, "upgrade", Load::Continues)?;
-        self.replace_nodes(old, "rollback", Load::Pauses)?;
-        self.replace_nodes(new, "second upgrade", Load::Continues)?;
+        self.replace_nodes(new, "upgrade")?;
+        self.replace_nodes(old, "rollback")?;
+        self.replace_nodes(new, "second upgrade")?;
         let event = self.broker.cluster()?.raise_level()?;
         println!("eos: all nodes were upgraded, rolled back and upgraded again, followed by {event}");
         self.recover_from(event)?;
@@ -39,24 +31,21 @@ impl Pipeline<'_> {
     }
 
     /// Restarts the replicas one by one with another binary, and then the leader.
-    fn replace_nodes(&mut self, binary: &Path, purpose: &str, load: Load) -> Result<(), String> {
-        self.wait_for_all_nodes(load)?;
+    fn replace_nodes(&mut self, binary: &Path, purpose: &str) -> Result<(), String> {
+        self.wait_for_all_nodes()?;
         for index in self.broker.cluster()?.begin_upgrade(binary) {
             self.progress(self.options.gap)?;
             let event = self.broker.cluster()?.stop(index);
             self.recover_from(format!("{event} for its {purpose}"))?;
             self.broker.restart()?;
-            self.wait_for_all_nodes(load)?;
+            self.wait_for_all_nodes()?;
         }
         Ok(())
     }
 
-    fn wait_for_all_nodes(&mut self, load: Load) -> Result<(), String> {
+    fn wait_for_all_nodes(&mut self) -> Result<(), String> {
         while !self.broker.cluster()?.have_all_joined()? {
-            match load {
-                Load::Continues => self.progress(1)?,
-                Load::Pauses => self.watch()?,
-            }
+            self.progress(1)?;
         }
         Ok(())
     }
