@@ -81,7 +81,8 @@ def restored_broker(world):
     world.await_empty_table()
     world.kill()
     world.db.sql(rows(2, 2))
-    world.storage = [f"--data={world.folder}/backup"]
+    world.offline("restore", f"{world.folder}/backup", f"{world.folder}/restored", "--promote")
+    world.storage = [f"--data={world.folder}/restored"]
     world.start("stopped", "is ahead of the stored position")
     resume(world, "slot")
     world.expect([2])

@@ -104,9 +104,54 @@ def lost_directory_with_an_archive(world):
     world.storage = [f"--data={data}", "--bucket=s3://events/shop", "--archive"]
     publish_without_the_bucket(world, 1)
     shutil.rmtree(data)
-    world.offline("restore", "s3://events/shop", data)
+    world.offline("restore", "s3://events/shop", data, "--promote")
     world.offline("import", "folder", data, "--bucket=s3://events/moved")
     world.storage = ["--bucket=s3://events/moved", "--listen-internal=127.0.0.1:0"]
     world.start()
     world.db.sql(rows(3, 3))
     world.expect([1, 2, 3])
+
+
+def working_copy(world):
+    """It leaves the slot and the rows alone, even while the original is down, until the operator hands them over."""
+    world.begin()
+    original = world.storage
+    world.db.sql(rows(1, 1))
+    world.await_empty_table()
+    world.kill()
+    for name in ["staging", "successor"]:
+        world.offline("restore", world.folder / "data", world.folder / name)
+    world.db.sql(rows(2, 2))
+    world.storage = [f"--data={world.folder}/staging"]
+    world.start("stopped", "this is a working copy")
+    assert "keeps its slot" in world.ottla("outbox", "delete", "shop")
+    assert world.db.value("SELECT count(*) FROM outbox, pg_replication_slots") == "1"
+    world.expect([1])
+    world.kill()
+
+    world.storage = [f"--data={world.folder}/successor"]
+    world.start("stopped", "this is a working copy")
+    world.kill()
+    world.use_bucket()
+    world.offline("import", "folder", world.folder / "successor", world.storage[0])
+    world.start("stopped", "this is a working copy")
+    world.ottla("outbox", "resume", "shop")
+    world.expect([1, 2])
+    world.await_empty_table()
+    world.kill()
+    world.storage = original
+    world.start("stopped", "is ahead of the stored position")
+
+
+def promoted_copy(world):
+    world.begin()
+    world.kill()
+    copy = world.folder / "copy"
+    world.offline("restore", world.folder / "data", copy)
+    world.db.sql(rows(1, 2))
+    world.storage = [f"--data={copy}"]
+    world.start("stopped", "this is a working copy")
+    world.kill()
+    world.offline("promote", copy)
+    world.start()
+    world.expect([1, 2])

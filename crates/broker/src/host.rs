@@ -73,6 +73,7 @@ mod sync {
 
 pub use clock::SkippedTime;
 pub use driven::{DrivenHost, DrivenNode, DrivenReplica, drive, drive_on_bucket};
+pub use fencing::{adapt_to_origin, needs_declaration};
 pub use following::start_on_bucket;
 pub use import::{imported_record, marker_of};
 pub use machine::HostOptions;

@@ -12,7 +12,7 @@ use crate::output::terminal::say;
 use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
 use crate::records::{consume, produce, redrive};
 use crate::serve::show_config;
-use crate::storage::{backup, bucket, cost, history, log, restore, wal};
+use crate::storage::{backup, bucket, cost, history, log, promote, restore, wal};
 use crate::{demo, import, serve};
 use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -34,7 +34,7 @@ const GROUPS: &[Group] = &[
     ("Look after applications", &["group", "txn", "outbox", "doctor"]),
     ("Operate a cluster", &["cluster", "top", "health", "bucket", "wal", "cost"]),
     ("Control access", &["user", "acl", "quota"]),
-    ("Migrate, back up and recover", &["import", "backup", "restore", "history", "log"]),
+    ("Migrate, back up and recover", &["import", "backup", "restore", "promote", "history", "log"]),
     ("Inspect the protocol", &["explain", "decode", "encode", "tap", "apis", "errors", "site"]),
     ("Get help", &["completions", "man"]),
 ];
@@ -95,6 +95,7 @@ enum Command {
     Import(Box<import::Import>),
     Backup(backup::Backup),
     Restore(restore::RestoreCommand),
+    Promote(promote::Promote),
     History(history::HistoryCommand),
     Bucket(bucket::Bucket),
     Wal(wal::Wal),
@@ -200,6 +201,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Import(command) => command.run(out).await,
             Command::Backup(command) => command.run(out),
             Command::Restore(command) => command.run(out).await,
+            Command::Promote(command) => command.run(out),
             Command::History(command) => command.run(out),
             Command::Bucket(command) => command.run(out).await,
             Command::Wal(command) => command.run(out),
@@ -237,6 +239,7 @@ mod tests {
         "ottla backup",
         "ottla history",
         "ottla restore",
+        "ottla promote",
         "ottla bucket probe",
         "ottla wal add",
         "ottla wal recover",

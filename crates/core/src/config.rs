@@ -1,5 +1,6 @@
 //! Configuration under Kafka's own names: what keys exist, what values they take, and which values are in force.
 
+mod authentication;
 mod broker;
 mod check;
 mod client_metrics;
@@ -24,6 +25,7 @@ mod topic;
 mod topic_key;
 mod validation;
 
+pub use authentication::{AUTHENTICATION, Authentication};
 pub use broker::{BROKER_KEYS, broker_keys, find as broker_key};
 pub use check::{ConfigError, Kind, items as list_items};
 pub use client_metrics::CLIENT_METRICS_KEYS;

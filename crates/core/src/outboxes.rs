@@ -5,14 +5,15 @@
 //!                     └──── the table is published ──────▲
 //! ```
 //!
-//! An operator can move an outbox from any phase to Recovering, Streaming or Deleted. The relay decides on the phases,
-//! because only it sees the database. This module makes sure that a position commits together with its records.
+//! An operator can move an outbox from any phase to Recovering, Streaming or Deleted. A working copy of the log holds
+//! its outboxes in their phases. The relay decides on all other changes, because only it sees the database. This module
+//! makes sure that a position commits together with its records.
 
 use crate::effect::Ticket;
 use crate::offsets::TopicOffsets;
 use bytes::Bytes;
 use ottla_types::record::{
-    LogRecord, OutboxRecord, OutboxStaged, OutboxState, OutboxUpdated, TransactionRecord,
+    LogRecord, OutboxPhase, OutboxRecord, OutboxStaged, OutboxState, OutboxUpdated, TransactionRecord,
 };
 use ottla_types::{ProducerEpoch, ProducerId, TopicPartition};
 use std::collections::{BTreeMap, VecDeque};
@@ -103,6 +104,17 @@ impl Outboxes {
     /// All outboxes, by name.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &Outbox)> {
         self.table.iter()
+    }
+
+    /// The records that give each outbox the phase that `change` returns for it.
+    pub fn phase_changes(&self, change: fn(OutboxPhase) -> OutboxPhase) -> Vec<LogRecord> {
+        let changed =
+            self.table.iter().filter(|(_, outbox)| change(outbox.state.phase) != outbox.state.phase);
+        let record = |(name, outbox): (&String, &Outbox)| {
+            let state = OutboxState { phase: change(outbox.state.phase), ..outbox.state.clone() };
+            OutboxUpdated { name: name.clone(), state: Box::new(state), ids: Bytes::new() }.into()
+        };
+        changed.map(record).collect()
     }
 
     pub(crate) fn bytes(&self) -> usize {

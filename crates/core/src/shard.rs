@@ -1,5 +1,6 @@
 //! The single writer: all state machines behind step, apply and deadline.
 
+mod access_control;
 mod changes;
 mod early_acks;
 mod fencing;

@@ -122,6 +122,10 @@ impl Transactions {
         self.ids.reserved
     }
 
+    pub(crate) fn skip_producer_ids(&mut self, count: i64) {
+        self.ids.skip(count);
+    }
+
     /// How many transactions are open.
     pub fn open_count(&self) -> usize {
         self.open.len()

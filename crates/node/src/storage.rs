@@ -1,5 +1,6 @@
 //! Opens the log of a configuration, in a folder, a bucket or memory, and starts its host.
 
+mod authentication;
 mod bucket;
 pub(crate) mod first_user;
 
@@ -60,7 +61,8 @@ pub(crate) struct NodeHost {
 
 pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<NodeHost, StartError> {
     config.check_storage()?;
-    let settings = settings(config)?;
+    let mut settings = settings(config)?;
+    settings.authentication = authentication::of_listeners(config, &settings);
     let begun = Instant::now();
     let (mut location, mut log) = location(config, &settings, environment)?;
     log.is_offline = environment.is_offline;
@@ -173,6 +175,7 @@ fn location(
                 durability: durability(config.durability),
                 segment_size: segment_size(&medium),
                 zero_fill,
+                may_be_rolled_back: true,
                 ..log
             };
             match archive {

@@ -320,7 +320,8 @@ async fn a_backup_under_load_restores_whole_transactions_and_all_that_were_ackno
     assert!(run(folder.path(), "backup copy").unwrap_err().contains("not empty"));
     let names = format!("{:?}", folder.path().join("copy").read_dir().unwrap().collect::<Vec<_>>());
     assert!(names.contains("run-"), "{names}");
-    let restored = Broker::on_folder(folder.path().join("copy")).start().unwrap().records("t").unwrap();
+    run(folder.path(), "restore copy restored").unwrap();
+    let restored = Broker::on_folder(folder.path().join("restored")).start().unwrap().records("t").unwrap();
     let original = broker.records("t").unwrap();
     let transactions = restored.len() / 2;
     assert!(transactions >= 100);

@@ -1,8 +1,10 @@
 //! The binary on folders, and on a mock of S3 on loopback: the probe, first users, and what remains in files.
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
+mod access_control;
 mod backlog;
 mod backup_end;
+mod copies;
 mod files;
 mod folder_import;
 mod history;

@@ -82,6 +82,9 @@ pub struct Status {
     pub recoveries: u64,
     /// The records that it has committed since this node began to lead.
     pub records: u64,
+    /// Whether this is a working copy, whose relay leaves the database to the original.
+    #[serde(default)]
+    pub is_held: bool,
 }
 
 /// What an operator can tell a relay.
@@ -90,12 +93,14 @@ pub struct Status {
 pub enum Action {
     /// Leave out the database transaction with this id, which blocks the relay.
     Skip(u32),
+    /// Release a held outbox, which then continues from its stored position.
+    Resume,
     /// Publish all rows in the table, and continue with a new slot.
     ResumeFromTable,
     /// Continue wherever the slot is.
     ResumeFromSlot,
     /// Continue with a new slot, and leave out the rows in the table.
     ResumeFromNow,
-    /// Drop the slot, and forget the position.
+    /// Forget the position, and drop the slot unless the outbox is held.
     Delete,
 }

@@ -90,7 +90,7 @@ fn whole_runs(remaining: &Remaining) -> BTreeSet<u64> {
 }
 
 fn create(to: &Path) -> Result<DiskMedium, SalvageError> {
-    if std::fs::read_dir(to).is_ok_and(|mut names| names.next().is_some()) {
+    if !DiskMedium::is_vacant(to) {
         return Err(SalvageError::NotEmpty { folder: to.display().to_string() });
     }
     let medium = DiskMedium::open(to)?;

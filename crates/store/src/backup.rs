@@ -62,6 +62,15 @@ pub fn back_up(
     sync_names().map(|()| time)
 }
 
+/// Whether a folder is a backup, or a copy on which no broker has started yet.
+///
+/// # Errors
+/// The medium fails.
+pub fn has_backup_end(medium: &dyn Medium) -> Result<bool, OpenError> {
+    let names = medium.list().map_err(OpenError::medium(&medium.describe(), "listing"))?;
+    Ok(Listing::of(names).has_backup_end)
+}
+
 /// Records in a finished copy where it ends, and that it has everything from before `time`.
 ///
 /// # Errors

@@ -3,6 +3,7 @@
 use ottla_bucket::{LostWrites, WalOutage};
 use ottla_disk_format::record::DecodeError;
 use ottla_disk_format::{GeometryError, IdentityError};
+use ottla_text::shell_word;
 use std::io;
 
 /// Why a log could not be opened. Nothing was changed unless it says so.
@@ -55,6 +56,28 @@ pub enum OpenError {
         end: u64,
         /// The position at which its records ended when it was closed.
         reached: u64,
+    },
+    /// A backup was opened for writing.
+    #[error(
+        "this is a backup, and nothing may change it: create a working copy with `ottla restore {} DIRECTORY`, \
+         and use that",
+        shell_word(folder)
+    )]
+    Backup {
+        /// The backup.
+        folder: String,
+    },
+    /// It matters whether a copy replaces its original, and the operator has not said so.
+    #[error(
+        "this directory is a copy, and Ottla must know what became of the original. If the original was stopped \
+         before the copy and will never run again, run `ottla promote {dir} --moved`. If this is an earlier state \
+         that replaces it, run `ottla promote {dir}`. If the original is still in use, create a working copy with \
+         `ottla restore` from its directory or bucket, and serve that",
+        dir = shell_word(folder)
+    )]
+    UndeclaredCopy {
+        /// The copy.
+        folder: String,
     },
     /// Part of a backup is missing.
     #[error(

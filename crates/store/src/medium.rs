@@ -69,6 +69,15 @@ pub trait Medium: Send + Sync + 'static {
     fn is_gone(&self) -> Option<bool> {
         None
     }
+    /// What the file system has noted about the creation of a file. No copy of the file has the same stamp. None if the
+    /// medium notes nothing.
+    fn birth_stamp(&self, _name: &str) -> io::Result<Option<String>> {
+        Ok(None)
+    }
+    /// The folder as a command names it.
+    fn path(&self) -> String {
+        self.describe()
+    }
     /// A short description for a log line.
     fn describe(&self) -> String;
 }

@@ -5,10 +5,15 @@ use std::collections::BTreeSet;
 pub(crate) const IDENTITY: &str = "identity";
 /// An empty file that marks a data directory whose snapshots and runs are in a bucket.
 pub(crate) const ARCHIVED: &str = "archived";
-/// Records where a backup ends. It is removed when a broker starts on the backup.
+/// Records where a backup or a working copy ends. It is removed when a broker starts on the copy.
 pub(crate) const BACKUP_END: &str = "backup";
 /// An empty file that marks a copy on which no broker has served yet.
 pub(crate) const COPY_MARK: &str = "copied";
+/// An empty file that marks a backup.
+pub(crate) const BACKUP_MARK: &str = "this-is-a-backup";
+/// An empty file that marks a copy which replaces its original.
+pub(crate) const PROMOTION_MARK: &str = "promoted";
+const BIRTH_PREFIX: &str = "born-";
 /// A file that holds space for snapshots.
 pub(crate) const RESERVE: &str = "reserve";
 /// A file that holds space for copying the live batches out of one segment.
@@ -67,6 +72,11 @@ impl Companion {
     }
 }
 
+/// The empty file that was created with this birth stamp.
+pub(crate) fn birth_name(stamp: &str) -> String {
+    format!("{BIRTH_PREFIX}{stamp}")
+}
+
 pub(crate) fn closed_name(position: u64) -> String {
     format!("closed-{position:020}")
 }
@@ -111,6 +121,8 @@ pub(crate) struct Listing {
     pub(crate) is_archived: bool,
     pub(crate) has_backup_end: bool,
     pub(crate) has_copy_mark: bool,
+    pub(crate) has_promotion_mark: bool,
+    pub(crate) birth_stamps: Vec<String>,
 }
 
 impl Listing {
@@ -123,8 +135,12 @@ impl Listing {
                 listing.is_archived = true;
             } else if name == BACKUP_END {
                 listing.has_backup_end = true;
-            } else if name == COPY_MARK {
+            } else if name == COPY_MARK || name == BACKUP_MARK {
                 listing.has_copy_mark = true;
+            } else if name == PROMOTION_MARK {
+                listing.has_promotion_mark = true;
+            } else if let Some(stamp) = name.strip_prefix(BIRTH_PREFIX) {
+                listing.birth_stamps.push(stamp.to_owned());
             } else if name == IDENTITY {
                 listing.identity = true;
             } else if let Some(found) = number(&name, "segment-") {

@@ -109,8 +109,10 @@ pub struct Options {
     pub is_offline: bool,
     /// The random number (log id) of a new folder, for reproducible runs; `None` for a random one.
     pub log_id: Option<u64>,
-    /// The same for [`crate::CopyMark::nonce`].
+    /// The same for [`crate::OriginMarks::nonce`].
     pub copy_nonce: Option<u64>,
+    /// A snapshot of the file system may have taken the log back since its last start, which nothing reveals.
+    pub may_be_rolled_back: bool,
 }
 
 impl Options {
@@ -129,6 +131,7 @@ impl Options {
             is_offline: false,
             log_id: None,
             copy_nonce: None,
+            may_be_rolled_back: false,
         }
     }
 

@@ -27,7 +27,6 @@ pub use stopped::StoppedLog;
 use crate::backup_end;
 use crate::blob::{BlobStore, FileBlobs};
 use crate::closed_end;
-use crate::copy_mark::CopyMark;
 use crate::error::{LogFailure, OpenError};
 use crate::group_store::GroupStore;
 use crate::history::{History, read_manifest};
@@ -36,6 +35,7 @@ use crate::log_core::{GroupChain, LogCore, OpenGroup, State, Storage};
 use crate::medium::Medium;
 use crate::names::{Listing, segment_name, snapshot_name};
 use crate::options::{Callbacks, Location, Options};
+use crate::origin::OriginMarks;
 use crate::read_ahead::ReadAhead;
 use crate::remote::{Archive, BucketBlobs, Epoch, Remote};
 use crate::runs::RunFiles;
@@ -95,8 +95,8 @@ pub struct OpenLog {
     pub log: Log,
     /// What the recovery did.
     pub recovery: RecoveryReport,
-    /// Set if the data directory is a copy on which no broker has served yet.
-    pub copy_mark: Option<CopyMark>,
+    /// Whether the data directory is a copy. None for the log of a cluster.
+    pub marks: Option<OriginMarks>,
 }
 
 /// What a recovery did.
@@ -214,8 +214,8 @@ pub(crate) fn list(medium: &dyn Medium, blobs: &dyn BlobStore) -> Result<Listing
     let files = Listing::of(medium.list().map_err(failed())?);
     if files.is_archived && !blobs.is_remote() {
         return Err(OpenError::Refused(
-            "some of this directory's data is in a bucket: serve it with --bucket and --archive, or create a \
-             complete directory with `ottla restore`",
+            "some of this directory's data is in a bucket: serve it with --bucket and --archive, and give \
+             that bucket to `ottla backup` and `ottla restore`",
         ));
     }
     let blobs = Listing::of(blobs.list().map_err(failed())?);
@@ -351,7 +351,7 @@ fn begin(
     callbacks: Callbacks,
     archive: Option<(Arc<Epoch>, BucketBlobs, Chain)>,
 ) -> Result<OpenLog, OpenError> {
-    let copy_mark = CopyMark::of(&scan.files.medium, listing, &options)?;
+    let marks = OriginMarks::of(&scan.files.medium, listing, &options)?;
     scan.make_durable()?;
     closed_end::remove(&*scan.files.medium, listing)?;
     let identity = scan.files.identity;
@@ -374,7 +374,7 @@ fn begin(
     };
     let storage = storage(identity, listing, groups, blobs, remote);
     let log = start(options, callbacks, stats, storage, &scan.chain, snapshot_state(listing, &skipped))?;
-    Ok(OpenLog { log, recovery, copy_mark })
+    Ok(OpenLog { log, recovery, marks: Some(marks) })
 }
 
 fn storage(

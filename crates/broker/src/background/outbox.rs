@@ -58,8 +58,10 @@ pub(super) async fn run(ctx: &Arc<Context>) {
     while tasks.join_next().await.is_some() {}
 }
 
+/// The outboxes whose slots belong to this log.
 fn started_outboxes(shard: &Shard) -> Vec<String> {
-    let started = shard.outboxes().iter().filter(|(_, outbox)| outbox.state.phase != OutboxPhase::Deleted);
+    let has_slot = |phase: OutboxPhase| phase != OutboxPhase::Deleted && !phase.is_held();
+    let started = shard.outboxes().iter().filter(|(_, outbox)| has_slot(outbox.state.phase));
     started.map(|(name, _)| name.clone()).collect()
 }
 

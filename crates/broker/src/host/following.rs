@@ -77,8 +77,13 @@ fn check_fit(shard: &Shard, shared: Option<&SharedSettings>) -> Result<(), Start
     }
     let Some(shared) = shared else { return Ok(()) };
     check_servable(shard)?;
-    check_settings(shard.nodes().accepted_settings(), shared)
-        .map_err(|why| StartError::Settings(why.to_string()))
+    let accepted = shard.nodes().accepted_settings();
+    check_settings(accepted, shared).map_err(|why| StartError::Settings(why.to_string()))?;
+    // While security is being turned on node by node, the nodes with the previous version must keep serving.
+    if accepted.iter().all(|settings| settings.version != shared.version) {
+        shard.check_access_control().map_err(|why| StartError::Settings(why.to_owned()))?;
+    }
+    Ok(())
 }
 
 /// Replays the log, except for the last slots of a busy leader. Also returns whether the node has claimed it.

@@ -6,7 +6,7 @@ use super::deferred::DeferredCommands;
 use super::deliveries::{DelayedSend, Deliveries};
 use super::erasure::Erasure;
 use super::events::EventLog;
-use super::fencing::begin_on_copy;
+use super::fencing::settle_origin;
 use super::history::HistoryTimer;
 use super::housekeeping::Housekeeping;
 use super::import::check_servable;
@@ -78,11 +78,17 @@ pub(super) fn prepare(
     wakeup: Wakeup,
 ) -> Result<Ready, OpenError> {
     let (mailbox, inbox) = mailbox(wakeup);
-    let OpenLog { mut log, recovery: recovered, copy_mark } = open(&mut shard, log_callbacks(&mailbox))?;
+    let OpenLog { mut log, recovery: recovered, marks } = open(&mut shard, log_callbacks(&mailbox))?;
     if !options.log.is_offline {
         check_servable(&shard)?;
-        if let Some(mark) = copy_mark {
-            begin_on_copy(&mut shard, &mut log, now(), mark)?;
+        // The node of a cluster has checked its settings before it claimed the log.
+        if let Some(marks) = marks {
+            shard.check_access_control().map_err(OpenError::Refused)?;
+            let nonce = marks.nonce;
+            settle_origin(&mut shard, &mut log, now(), marks)?;
+            if options.log.may_be_rolled_back && recovered.epoch > 1 {
+                shard.skip_producer_ids(nonce);
+            }
         }
     }
     let protections = match options.log.is_offline || log.is_in_memory() {

@@ -81,6 +81,7 @@ impl ProtectionTimer {
             wanted.insert(RETENTION.to_owned(), Settings::default().protection(RETENTION));
         }
         wanted.extend(given);
+        wanted.extend(shard.access_control_to_store());
         let record = catalog.protections_record(wanted);
         self.next_look = match record {
             Some(_) => Some(now.after(RETRY_PAUSE)),

@@ -39,13 +39,13 @@ enum Command {
         /// The outbox.
         name: String,
     },
-    /// Continue after the relay has stopped because it could lose or repeat rows.
+    /// Continue after the relay has stopped because it could lose or repeat rows, or because this is a working copy.
     Resume {
         /// The outbox.
         name: String,
-        /// Where to continue.
+        /// Where to continue. Without it, a working copy that replaces its original continues from its own position.
         #[arg(long, value_enum)]
-        from: Source,
+        from: Option<Source>,
     },
     /// Drop the replication slot and forget the position. Run this before you remove the settings.
     Delete {
@@ -93,7 +93,10 @@ impl Outbox {
                 return describe(&statuses, self.connect.is_json(), out);
             }
             Command::Skip { .. } => skip(&statuses[0])?,
-            Command::Resume { from, .. } => from.action(),
+            Command::Resume { from: Some(from), .. } => from.action(),
+            Command::Resume { from: None, .. } => {
+                (Action::Resume, "resumes from its stored position".to_owned())
+            }
             Command::Delete { .. } => delete(&statuses[0]),
         };
         let name = &statuses[0].name;
@@ -171,6 +174,7 @@ fn skip(status: &Status) -> Result<(Action, String), Failure> {
 
 fn delete(status: &Status) -> (Action, String) {
     let outcome = match status.state {
+        _ if status.is_held => "deleted from this copy; the original keeps its slot",
         State::Unconfigured => {
             "deleted; it has no settings, so drop its slot yourself with pg_drop_replication_slot"
         }

@@ -8,13 +8,14 @@ use crate::output::progress::Progress;
 use crate::storage::bucket::client;
 use crate::storage::fenced;
 use bytesize::ByteSize;
-use ottla_broker::host::{export_segments, replay};
+use ottla_broker::host::{adapt_to_origin, export_segments, needs_declaration, replay};
 use ottla_bucket::{Client, Probe};
 use ottla_core::config::Settings;
 use ottla_core::nodes::MAX_LEVEL;
 use ottla_core::{FencedClients, RecordPosition, Shard};
 use ottla_disk_format::run::RunRow;
-use ottla_store::{BucketImport, DiskMedium, OpenError, StoppedLog, WalAccess};
+use ottla_store::{BucketImport, DiskMedium, OpenError, Origin, StoppedLog, WalAccess};
+use ottla_text::shell_word;
 use ottla_types::Millis;
 use ottla_types::record::{LevelRaised, LogRecord, SnapshotUnit, TransactionRecord};
 use serde::Serialize;
@@ -33,7 +34,7 @@ const PIECE_ROWS: usize = 4096;
 /// bucket until the copy is complete and verified. If the command is interrupted, run it again.
 ///
 /// A backup, the result of `ottla restore` and an archive may lack the latest writes, so their open transactions are
-/// aborted and their groups rejoin.
+/// aborted and their groups rejoin. The outboxes of a backup or a working copy wait for `ottla outbox resume`.
 #[derive(clap::Args)]
 pub(crate) struct ImportFolder {
     /// A data directory or a backup, or the bucket (s3://, gs:// or az://) of an archive whose data directory is lost.
@@ -81,12 +82,12 @@ impl ImportFolder {
         let access = WalAccess::Write { new_id: random_number()? };
         let target = self.wal.attach(&target, self.bucket_endpoint.as_deref(), access)?;
         let runs = shard.partitions().runs().map(|(run, _)| run).collect();
-        let may_lack_end = source.may_lack_end();
+        let origin = source.origin();
         let import =
             BucketImport::begin(source, runs, &target).map_err(|error| self.bucket_failure(error))?;
         keep_protections(&mut shard);
         copy(&import, &mut shard)?;
-        let fenced = may_lack_end.then(|| fence_clients(&import, &mut shard)).transpose()?;
+        let fenced = adapt(&import, &mut shard, origin)?;
         let bytes = verify(&import, &shard).map_err(unfinished)?;
         import.finish(cluster_rows(&shard)).map_err(unfinished)?;
         self.report(&shard, bytes, fenced.as_ref(), out)
@@ -113,6 +114,10 @@ impl ImportFolder {
             }
         };
         let log = log.map_err(|error| Failure::new(error.to_string()))?;
+        if needs_declaration(shard, log.origin()) {
+            let folder = self.source.to_string_lossy().into_owned();
+            return Err(Failure::new(OpenError::UndeclaredCopy { folder }.to_string()));
+        }
         if shard.partitions().object_bytes() > 0 {
             return Err(Failure::new("`ottla restore` did not finish writing this directory")
                 .remedy("Restore it again."));
@@ -157,10 +162,11 @@ impl ImportFolder {
         if let Some(fenced) = fenced {
             out.line(format!("the source may lack the latest writes: {}", fenced::report(fenced)))?;
         }
-        let endpoint = self.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {url}"));
+        let endpoint =
+            self.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {}", shell_word(url)));
         Ok(out.line(format!(
             "start each node with the broker's settings and: ottla serve --bucket {}{}{}",
-            self.bucket,
+            shell_word(&self.bucket),
             endpoint.unwrap_or_default(),
             self.wal.text()
         ))?)
@@ -192,10 +198,13 @@ fn copy(import: &BucketImport, shard: &mut Shard) -> Result<(), Failure> {
 }
 
 /// The records go into no log, because the snapshot of the new cluster has their effect.
-fn fence_clients(import: &BucketImport, shard: &mut Shard) -> Result<FencedClients, Failure> {
-    let (now, nonce) = import.first_choice(Millis(now_ms()), random_number()?).map_err(unfinished)?;
+fn adapt(import: &BucketImport, shard: &mut Shard, origin: Origin) -> Result<Option<FencedClients>, Failure> {
+    let (now, nonce) = match origin.may_lack_end() {
+        true => import.first_choice(Millis(now_ms()), random_number()?).map_err(unfinished)?,
+        false => (Millis(now_ms()), 0),
+    };
     let end = import.reader().durable();
-    shard.fence_clients(now, nonce, &mut |_| Ok(RecordPosition { position: end, payload: end }))
+    adapt_to_origin(shard, origin, now, nonce, &mut |_| Ok(RecordPosition { position: end, payload: end }))
 }
 
 /// A folder from `ottla restore` may have its retention only among the settings of its former cluster.

@@ -1,33 +1,28 @@
-//! `ottla restore`: a data folder from a bucket, or from an instant in the history of a folder or a bucket.
+//! `ottla restore`: a data folder from a backup, a folder or a bucket, as it is now or at an instant of its history.
 
-use super::backup::{check_is_empty, complete, new_folder};
+use super::copy::{self, CopiedLog, Purpose, check_is_empty, complete, extent, new_folder};
 use super::fenced::{forecast, report};
 use super::source::{Source, parse_point, point_text};
-use crate::arguments::position::{now_ms, time_text};
+use crate::arguments::position::time_text;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use crate::output::progress::Progress;
 use crate::output::terminal::say;
-use bytesize::ByteSize;
-use ottla_broker::host::{LastWrite, PastState, RestorePoint, Timeline, import_data_objects, replay};
-use ottla_bucket::Client;
-use ottla_core::config::Settings;
-use ottla_core::{FencedClients, Shard};
+use ottla_broker::host::{PastState, RestorePoint, Timeline};
 use ottla_import::{MissingOffsets, RemainsReport, import_remains};
 use ottla_node::Config;
-use ottla_store::Restore;
-use ottla_types::Millis;
 use serde_json::json;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Create and verify a data directory from a bucket, or from an earlier state of a directory or bucket.
+/// Create and verify a working copy of a backup, a data directory or a bucket, or of an earlier state of one.
 ///
 /// The source is not modified, and may be in use by a broker. If copying a bucket takes longer than that broker's
 /// ottla.bucket.delete.delay.ms, an object may be deleted before it is copied, in which case the command fails.
 ///
-/// The first start on the copy aborts open transactions and makes groups rejoin.
+/// The first start on the copy aborts open transactions and makes groups rejoin. The copy leaves the original's
+/// outboxes alone until you promote it.
 #[derive(clap::Args)]
 pub(crate) struct RestoreCommand {
     #[command(flatten)]
@@ -35,7 +30,10 @@ pub(crate) struct RestoreCommand {
     /// A new or empty directory.
     #[arg(value_name = "TARGET")]
     target: PathBuf,
-    /// Copy only the recent log, for a broker that will keep using this archive.
+    /// The copy replaces the original, which must not run again, as with `ottla promote`.
+    #[arg(long)]
+    promote: bool,
+    /// Copy only the recent log, for a broker that replaces the original and keeps using this archive.
     #[arg(long)]
     resume: bool,
     /// Restore the state just before this time: -15m, 2026-01-31T12:00Z, @MILLISECONDS, or a value from
@@ -49,43 +47,43 @@ pub(crate) struct RestoreCommand {
     output: OutputFlags,
 }
 
-/// What a copy of a bucket has.
-struct CopiedLog {
-    bytes: u64,
-    /// The time of the newest record.
-    last_write: Option<Millis>,
-    fenced: FencedClients,
-}
-
 impl RestoreCommand {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
-        if let Some(point) = self.until {
-            return self.run_until(point, out);
+        match self.until {
+            Some(point) => self.run_until(point, out),
+            None if self.source.is_folder() => self.run_on_folder(out),
+            None => self.run_on_bucket(out).await,
         }
-        if self.source.is_folder() {
-            return Err(Failure::usage(format!(
-                "{} is not of the form s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX",
-                self.source.place
-            ))
-            .remedy("For a directory, use --until TIME, or copy its current state with `ottla backup`."));
+    }
+
+    fn purpose(&self) -> Purpose {
+        match self {
+            RestoreCommand { resume: true, .. } => Purpose::ArchiveReplacement,
+            RestoreCommand { promote: true, .. } => Purpose::Replacement,
+            _ => Purpose::WorkingCopy,
         }
-        check_is_empty(&self.target)?;
-        let begun = Millis(now_ms());
-        let Some((client, may_be_short)) = self.source.log()? else { return self.salvage(out).await };
-        let CopiedLog { bytes, last_write, fenced } =
-            self.copy(&client).map_err(|failure| match may_be_short && client.bucket.has_wal() {
-                true => failure.also(
-                    "The WAL is too old for this bucket; use --without-wal to recover what is in the bucket.",
-                ),
-                false => failure,
-            })?;
+    }
+
+    fn print_start_advice(&self, bytes: u64, out: &mut Out) -> Result<(), Failure> {
+        let archive = if self.resume { self.source.archive_flags() } else { String::new() };
+        copy::print_start_advice(&self.target, bytes, self.purpose(), &archive, out)
+    }
+
+    fn run_on_folder(&self, out: &mut Out) -> Result<(), Failure> {
+        if self.resume {
+            return Err(Failure::usage("--resume needs the bucket of an archive as its source"));
+        }
+        let bytes = copy::from_folder(self.source.folder()?, &self.target, self.purpose())?;
+        if self.output.is_json() {
+            return Ok(out.json(&json!({ "folder": self.target.display().to_string(), "bytes": bytes }))?);
+        }
+        self.print_start_advice(bytes, out)
+    }
+
+    async fn run_on_bucket(&self, out: &mut Out) -> Result<(), Failure> {
+        let copied = copy::from_bucket(&self.source, &self.target, self.purpose())?;
+        let Some(CopiedLog { bytes, last_write, fenced }) = copied else { return self.salvage(out).await };
         let target = self.target.display().to_string();
-        if !self.resume {
-            complete(&self.target, last_write.filter(|_| may_be_short).unwrap_or(begun))?;
-        }
-        if may_be_short {
-            say(format!("the WAL has lost acknowledged writes, or was not read; {}", extent(last_write)));
-        }
         if self.output.is_json() {
             let last_write = last_write.map(|time| time_text(time.0));
             return Ok(out.json(&json!({
@@ -97,10 +95,7 @@ impl RestoreCommand {
             }))?);
         }
         out.line(forecast(&fenced))?;
-        let archive =
-            if self.resume { format!(" --bucket {} --archive", self.source.place) } else { String::new() };
-        Ok(out
-            .line(format!("copied {}; start with: ottla serve --data {target}{archive}", ByteSize(bytes)))?)
+        self.print_start_advice(bytes, out)
     }
 
     fn run_until(&self, point: RestorePoint, out: &mut Out) -> Result<(), Failure> {
@@ -116,7 +111,7 @@ impl RestoreCommand {
         let bytes = progress.counter().load(Relaxed) - replayed;
         drop(progress);
         drop(history);
-        complete(&self.target, point.time)?;
+        complete(&self.target, point.time, self.purpose())?;
 
         let target = self.target.display().to_string();
         let until = point_text(point);
@@ -131,7 +126,7 @@ impl RestoreCommand {
         }
         out.line(format!("restored the state before {until}"))?;
         out.line(report(&fenced))?;
-        Ok(out.line(format!("copied {}; start with: ottla serve --data {target}", ByteSize(bytes)))?)
+        self.print_start_advice(bytes, out)
     }
 
     /// Saves the runs and the snapshot of a bucket that has no log.
@@ -144,7 +139,7 @@ impl RestoreCommand {
         let RemainsReport { bytes, last_write, missing, unnamed_topics } =
             import_remains(&self.source.bucket()?, &config, &|bytes| progress.advance(bytes)).await?;
         drop(progress);
-        complete(&self.target, last_write.unwrap_or_default())?;
+        complete(&self.target, last_write.unwrap_or_default(), self.purpose())?;
         let target = self.target.display().to_string();
         if self.output.is_json() {
             return Ok(out.json(&json!({
@@ -163,36 +158,6 @@ impl RestoreCommand {
         }
         out.line(extent(last_write))?;
         out.line("group offsets may be outdated, and the last transactions may be incomplete")?;
-        Ok(out.line(format!("copied {}; start with: ottla serve --data {target}", ByteSize(bytes)))?)
-    }
-
-    fn copy(&self, client: &Client) -> Result<CopiedLog, Failure> {
-        let target = Arc::new(new_folder(&self.target)?);
-        let progress = Progress::bytes("copying", None);
-        let mut shard = Shard::new(Settings::default());
-        let advance = |bytes| progress.advance(bytes);
-        let mut last_write = LastWrite::default();
-        let restore = Restore::replay(client, target.clone(), &advance, &mut |item| {
-            last_write.note(&item);
-            replay(&mut shard, &item);
-        })?;
-        let runs = (!self.resume).then(|| shard.partitions().runs().map(|(run, _)| run).collect());
-        let objects = restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?;
-        restore.copy(&|from, to| shard.partitions().needs_log(from, to), runs.as_ref())?;
-        if shard.partitions().object_bytes() > 0 {
-            import_data_objects(target, objects)?;
-        }
-        let bytes = progress.counter().load(Relaxed);
-        Ok(CopiedLog { bytes, last_write: last_write.time(&shard), fenced: shard.clients_to_fence() })
-    }
-}
-
-/// Says up to when a log that has lost its end reaches.
-pub(super) fn extent(last_write: Option<Millis>) -> String {
-    match last_write {
-        Some(time) => {
-            format!("the newest recovered record was written at {}; later ones are lost", time_text(time.0))
-        }
-        None => "no record was recovered".to_owned(),
+        self.print_start_advice(bytes, out)
     }
 }

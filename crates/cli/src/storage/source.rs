@@ -1,4 +1,4 @@
-//! The folder or bucket that `ottla restore` and `ottla history` read, and the instants of its history as text.
+//! The folder or bucket that a backup, a restore or `ottla history` reads, and the instants of its history as text.
 
 use super::bucket::client;
 use crate::arguments::position::{now_ms, parse_time, time_text};
@@ -8,6 +8,7 @@ use crate::output::terminal::say;
 use ottla_broker::host::{RestorePoint, TimelineError};
 use ottla_bucket::Client;
 use ottla_store::{DiskMedium, HistoryReader, LogSource, WalAccess, has_wal, remaining_log};
+use ottla_text::shell_word;
 use ottla_types::Millis;
 use ottla_types::record::LogRecord;
 use std::path::Path;
@@ -15,9 +16,16 @@ use std::sync::Arc;
 
 #[derive(clap::Args)]
 pub(super) struct Source {
-    /// A data directory, or the bucket (s3://, gs:// or az://) of a cluster or an archive.
+    /// A backup, a data directory, or the bucket (s3://, gs:// or az://) of a cluster or an archive.
     #[arg(value_name = "SOURCE")]
     pub(super) place: String,
+    #[command(flatten)]
+    pub(super) flags: BucketFlags,
+}
+
+/// How to read a bucket.
+#[derive(clap::Args, Clone)]
+pub(super) struct BucketFlags {
     /// Object store endpoint [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, otherwise the
     /// cloud provider's own]
     #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
@@ -35,22 +43,37 @@ impl Source {
     }
 
     pub(super) fn bucket(&self) -> Result<Client, Failure> {
-        client(&self.place, self.bucket_endpoint.as_deref())
+        client(&self.place, self.flags.bucket_endpoint.as_deref())
+    }
+
+    /// The directory. Its broker frees no space until the medium is dropped.
+    pub(super) fn folder(&self) -> Result<DiskMedium, Failure> {
+        DiskMedium::open_for_backup(Path::new(&self.place)).map_err(|error| {
+            Failure::from(error)
+                .remedy("SOURCE must be a backup, a broker's data directory, or s3://BUCKET/PREFIX.")
+        })
+    }
+
+    /// The flags of `ottla serve` that make the bucket its archive, each after a blank.
+    pub(super) fn archive_flags(&self) -> String {
+        let endpoint =
+            self.flags.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {}", shell_word(url)));
+        format!(" --bucket {} --archive{}", shell_word(&self.place), endpoint.unwrap_or_default())
     }
 
     /// The client for the longest log that remains, and whether that may lack acknowledged writes. None if the bucket
     /// has no log without its WAL.
     pub(super) fn log(&self) -> Result<Option<(Client, bool)>, Failure> {
         let bucket = self.bucket()?;
-        let endpoint = self.bucket_endpoint.as_deref();
+        let endpoint = self.flags.bucket_endpoint.as_deref();
         let failed = |error: ottla_store::OpenError| Failure::new(error.to_string()).within(&self.place);
-        if self.without_wal && has_wal(&bucket).map_err(failed)? {
+        if self.flags.without_wal && has_wal(&bucket).map_err(failed)? {
             return Ok(remaining_log(&bucket, None).map_err(failed)?.map(|log| (log.client, true)));
         }
-        if self.without_wal {
+        if self.flags.without_wal {
             return Ok(Some((bucket, false)));
         }
-        let Some(wal) = self.wal.connect(endpoint, false)? else {
+        let Some(wal) = self.flags.wal.connect(endpoint, false)? else {
             return self.attach(&bucket).map(|client| Some((client, false)));
         };
         let attached = self.attach(&bucket)?;
@@ -64,7 +87,7 @@ impl Source {
     }
 
     fn attach(&self, bucket: &Client) -> Result<Client, Failure> {
-        let attached = self.wal.attach(bucket, self.bucket_endpoint.as_deref(), WalAccess::Read);
+        let attached = self.flags.wal.attach(bucket, self.flags.bucket_endpoint.as_deref(), WalAccess::Read);
         attached.map_err(|failure| match has_wal(bucket) {
             Ok(true) => failure.also("To read only the bucket, add --without-wal."),
             _ => failure,
@@ -82,10 +105,7 @@ impl Source {
             let end = if may_be_short { last_time(&history)? } else { now };
             return Ok((history, end));
         }
-        let folder = DiskMedium::open_for_backup(Path::new(&self.place)).map_err(|error| {
-            Failure::from(error).remedy("SOURCE must be a broker's data directory, or s3://BUCKET/PREFIX.")
-        })?;
-        let history = HistoryReader::of_folder(Arc::new(folder))?;
+        let history = HistoryReader::of_folder(Arc::new(self.folder()?))?;
         let end = history.backup_time().unwrap_or(now);
         Ok((history, end))
     }
@@ -114,7 +134,8 @@ impl Source {
                 ))
             }
             TimelineError::WrongPosition => Failure::new(format!("{asked}: {error}")).remedy(format!(
-                "Copy the whole value from `ottla history {place}`, or specify only the time."
+                "Copy the whole value from `ottla history {}`, or specify only the time.",
+                shell_word(place)
             )),
             TimelineError::Log(error) => error.into(),
         }

@@ -1,8 +1,8 @@
 //! `ottla wal`: moves the log of a stopped cluster into a WAL or out of it, and recovers from the loss of a WAL.
 
 use super::bucket::client;
+use super::copy::extent;
 use super::fenced::report;
-use super::restore::extent;
 use crate::arguments::position::{now_ms, time_text};
 use crate::arguments::wal::{WalFlags, random_number};
 use crate::failure::Failure;

@@ -157,6 +157,12 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "a credentials file with PLAIN users and their password hashes; it is reloaded when it changes",
     ),
     key(
+        "ottla.security.off",
+        Kind::List(&["authentication", "authorizer"]),
+        "",
+        "what this start deliberately goes without, although the data was last served with it",
+    ),
+    key(
         "password.encoder.secret",
         Kind::Password,
         "",

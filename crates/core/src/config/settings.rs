@@ -18,6 +18,9 @@ pub struct Settings {
     pub memory: MemoryPlan,
     /// The settings of connections, buffers and the bucket.
     pub io: IoSettings,
+    /// What the listeners require. Flags define listeners too, so the caller that binds them sets this. None if the
+    /// process has no listeners.
+    pub authentication: Option<super::Authentication>,
     /// `node.id`.
     pub node_id: i32,
     /// `num.partitions`.
@@ -121,12 +124,12 @@ impl Settings {
     pub fn overlaid(&self, more: &BTreeMap<String, String>) -> Settings {
         let mut given = self.given.clone();
         given.extend(more.iter().map(|(name, value)| (name.clone(), value.clone())));
-        Settings::resolve(given, self.process)
+        Settings { authentication: self.authentication, ..Settings::resolve(given, self.process) }
     }
 
     /// Resolves these settings again for the memory and role of `process`.
     pub fn in_process(self, process: Process) -> Settings {
-        Settings::resolve(self.given, process)
+        Settings { authentication: self.authentication, ..Settings::resolve(self.given, process) }
     }
 
     /// Whether the process is a node of a cluster.
@@ -297,6 +300,7 @@ impl Settings {
             group_bytes: text("ottla.group.bytes").parse().ok(),
             quota_windows: windows("quota"),
             controller_quota_windows: windows("controller.quota"),
+            authentication: None,
             given,
             process,
             memory,

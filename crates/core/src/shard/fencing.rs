@@ -10,13 +10,15 @@ use crate::effect::{Effect, Effects, RecordPosition, Ticket, TicketId};
 use crate::input::Command;
 use crate::nodes::REGISTRY_LEVEL;
 use crate::transactions::{AbortTransaction, Transaction};
-use ottla_types::record::{LogRecord, ProducerIdsReserved, TransactionForgotten};
+use ottla_types::record::{LogRecord, OutboxPhase, ProducerIdsReserved, TransactionForgotten};
 use ottla_types::{Millis, ProducerId};
 
 /// The lost part has fewer producer ids than this. At 10,000 per second, it would take three years to use them.
 const MIN_SKIPPED_PRODUCER_IDS: i64 = 1_000_000_000_000;
 /// Up to this many more are skipped. Ids then stay exact in JSON through about a hundred recoveries in a row.
 const RANDOM_PRODUCER_IDS: u64 = 1 << 47;
+/// A restart skips up to this many producer ids. They then stay exact in JSON through 100,000 restarts.
+const RESTART_PRODUCER_IDS: u64 = 1 << 36;
 
 /// The clients that [`Shard::fence_clients`] interrupts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,6 +37,20 @@ impl Shard {
             aborted: self.transactions.open().map(|open| open.state().transactional_id.clone()).collect(),
             groups: occupied.map(|group| group.group_id.to_owned()).collect(),
         }
+    }
+
+    /// Whether fencing could cost a client more than a rejoin. Flink, for one, commits transactions after a restart,
+    /// and loses their records if they were aborted.
+    pub fn has_transactional_clients(&self) -> bool {
+        let has_outbox = self.outboxes().iter().any(|(_, outbox)| outbox.state.phase != OutboxPhase::Deleted);
+        has_outbox || self.transactions.count() > 0
+    }
+
+    /// Makes the next block of producer ids begin at a distance that depends on `nonce`. If the log was taken back
+    /// unnoticed, a new producer then doesn't get the id of one that is still running, whose records would pass for
+    /// duplicates.
+    pub fn skip_producer_ids(&mut self, nonce: u64) {
+        self.transactions.skip_producer_ids((nonce % RESTART_PRODUCER_IDS) as i64);
     }
 
     /// Aborts the open transactions, forgets all transactional ids, empties the groups, and skips ids. `append` stores

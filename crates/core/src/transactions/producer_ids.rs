@@ -17,17 +17,24 @@ pub(super) struct ProducerIds {
     /// it.
     next: i64,
     end: i64,
+    /// No new block begins below this id.
+    floor: i64,
 }
 
 impl ProducerIds {
     pub(super) fn new() -> ProducerIds {
-        ProducerIds { reserved: ProducerId(0), next: 0, end: 0 }
+        ProducerIds { reserved: ProducerId(0), next: 0, end: 0, floor: 0 }
+    }
+
+    /// Leaves a gap before the next block. Without a new producer, nothing is written.
+    pub(super) fn skip(&mut self, count: i64) {
+        self.floor = self.reserved.0.saturating_add(count);
     }
 
     /// An id that was never handed out. Reserves a block first if none is at hand.
     pub(super) fn take(&mut self, out: &mut Effects) -> ProducerId {
         if self.next == self.end {
-            self.next = self.reserved.0.max(self.end);
+            self.next = self.reserved.0.max(self.end).max(self.floor);
             self.end = self.next + BLOCK;
             out.append(ProducerIdsReserved { next: ProducerId(self.end) });
         }

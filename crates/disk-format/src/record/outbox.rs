@@ -35,6 +35,9 @@ choice! { OutboxPhase "phase" {
     1 Streaming,
     2 Diverged,
     3 Deleted,
+    4 HeldRecovering,
+    5 HeldStreaming,
+    6 HeldDiverged,
 }}
 
 choice! { TableContent "table content" {
@@ -66,7 +69,8 @@ pub(crate) mod tests {
         });
         let position = any::<(u64, Option<i64>)>()
             .prop_map(|(lsn, commit_micros)| OutboxPosition { lsn: Lsn(lsn), commit_micros });
-        let phase = prop::sample::select(vec![Recovering, Streaming, Diverged, Deleted]);
+        let phases = [Recovering, Streaming, Diverged, Deleted];
+        let phase = prop::sample::select([phases, phases.map(OutboxPhase::held)].concat());
         let table = prop::sample::select(vec![Exact, HasOldRows, LosesRows]);
         (source, any::<u32>(), ".{0,8}", phase, position, table, any::<[u64; 3]>()).prop_map(
             |(source, timeline, publication, phase, position, table, numbers)| OutboxState {

@@ -22,12 +22,18 @@ impl Medium {
     }
 }
 
-/// The names of all fixtures.
-pub(crate) fn names() -> Vec<String> {
+/// The names of the fixtures that have this medium.
+pub(crate) fn names(medium: Medium) -> Vec<String> {
     let entries = here("fixtures").read_dir().unwrap();
-    let names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+    let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let names = Vec::from_iter(names.filter(|name| medium.file(name, "zip").exists()));
     assert!(names.iter().any(|name| name == FIRST));
     names
+}
+
+/// The backup that a release has made of its fixture's folder.
+pub(crate) fn backup_file(fixture: &str) -> PathBuf {
+    here(&format!("fixtures/{fixture}/backup.zip"))
 }
 
 /// The fixture of the first released version.
@@ -64,12 +70,21 @@ impl Storage {
             return Storage::Bucket(Bucket::start(files));
         }
         let folder = tempfile::tempdir().unwrap();
-        files.iter().for_each(|(name, bytes)| std::fs::write(folder.path().join(name), bytes).unwrap());
+        // A fixture stands for the directory itself, and its birth mark would reveal it as a copy.
+        for (name, bytes) in files.iter().filter(|(name, _)| !name.starts_with("born-")) {
+            std::fs::write(folder.path().join(name), bytes).unwrap();
+        }
         Storage::Folder(folder)
     }
 
     pub(crate) fn of_fixture(medium: Medium, fixture: &str) -> Storage {
         Storage::new(medium, files::unpack(&medium.file(fixture, "zip")))
+    }
+
+    /// The path of a folder.
+    pub(crate) fn path(&self) -> &str {
+        let Storage::Folder(folder) = self else { panic!("a bucket has no path") };
+        folder.path().to_str().unwrap()
     }
 
     pub(crate) fn files(&self) -> Files {

@@ -19,9 +19,7 @@ fn convert(source: &Storage) -> Storage {
     Program::of_this_build().output(&Vec::from_iter(arguments));
     // As the guide describes a planned move. Otherwise the fixture's open transactions and members would be fenced.
     if let Storage::Folder(_) = target {
-        for name in ["copied", "backup"] {
-            std::fs::remove_file(folder.path().join(name)).unwrap();
-        }
+        Program::of_this_build().output(&["promote", "--moved", folder.path().to_str().unwrap()]);
     }
     target
 }
@@ -29,7 +27,7 @@ fn convert(source: &Storage) -> Storage {
 #[test]
 #[ignore = "slow: .ci/run slow-tests"]
 fn every_stored_folder_becomes_a_cluster_and_goes_round_the_circle() {
-    for fixture in fixture::names() {
+    for fixture in fixture::names(Medium::Folder) {
         let bucket = convert(&Storage::of_fixture(Medium::Folder, &fixture));
         let second_bucket = convert(&convert(&bucket));
         replay_on(&bucket, Medium::Folder, &fixture);
@@ -40,7 +38,7 @@ fn every_stored_folder_becomes_a_cluster_and_goes_round_the_circle() {
 #[test]
 #[ignore = "slow: .ci/run slow-tests"]
 fn every_stored_bucket_becomes_a_cluster_again() {
-    for fixture in fixture::names() {
+    for fixture in fixture::names(Medium::Bucket) {
         let folder = convert(&Storage::of_fixture(Medium::Bucket, &fixture));
         replay_on(&convert(&folder), Medium::Bucket, &fixture);
     }

@@ -1,5 +1,6 @@
 //! This build must answer on the data of each fixture as the version that wrote it did.
 
+use crate::broker_process::BrokerProcess;
 use crate::compatibility::fixture::{self, Medium, Storage};
 use crate::compatibility::program::{HISTORY, Program};
 use crate::compatibility::session::Session;
@@ -50,12 +51,39 @@ fn difference(expected: &Value, actual: &Value) -> Option<String> {
 
 #[test]
 fn every_stored_folder_opens_whole_and_takes_more() {
-    fixture::names().iter().for_each(|fixture| replay(Medium::Folder, fixture));
+    fixture::names(Medium::Folder).iter().for_each(|fixture| replay(Medium::Folder, fixture));
 }
 
 #[test]
 fn every_stored_bucket_opens_whole_and_takes_more() {
-    fixture::names().iter().for_each(|fixture| replay(Medium::Bucket, fixture));
+    fixture::names(Medium::Bucket).iter().for_each(|fixture| replay(Medium::Bucket, fixture));
+}
+
+#[test]
+fn every_stored_backup_is_restored_whole() {
+    let mut fixtures = fixture::names(Medium::Folder);
+    fixtures.retain(|fixture| fixture::backup_file(fixture).exists());
+    assert!(!fixtures.is_empty());
+    for fixture in fixtures {
+        let backup = Storage::new(Medium::Folder, files::unpack(&fixture::backup_file(&fixture)));
+        let restored = Storage::new(Medium::Folder, files::Files::new());
+        let program = Program::of_this_build();
+        program.output(&["restore", backup.path(), restored.path()]);
+        // Otherwise the fixture's open transactions and members would be fenced.
+        program.output(&["promote", "--moved", restored.path()]);
+        replay_on(&restored, Medium::Folder, &fixture);
+    }
+}
+
+#[test]
+fn stored_acls_keep_the_authorizer_on_although_their_version_did_not_record_it() {
+    let storage = Storage::of_fixture(Medium::Folder, "35e159a4");
+    let mut command = Program::of_this_build().command();
+    command.args(["serve", "--listen=127.0.0.1:0", "--http=off"]).args(storage.flags());
+    let log = tempfile::NamedTempFile::new().unwrap();
+    assert!(!BrokerProcess::spawn(command.stderr(log.reopen().unwrap())).await_ready());
+    let log = std::fs::read_to_string(&log).unwrap();
+    assert!(log.contains("ottla.security.off=authentication,authorizer"), "{log}");
 }
 
 #[test]
@@ -75,7 +103,7 @@ fn a_stored_outbox_keeps_its_position_and_its_ids() {
 #[test]
 fn the_fixtures_have_every_kind_of_record_and_file() {
     let mut tags = BTreeSet::new();
-    for fixture in fixture::names() {
+    for fixture in fixture::names(Medium::Folder) {
         let folder = files::unpack(&Medium::Folder.file(&fixture, "zip"));
         let bucket = files::unpack(&Medium::Bucket.file(&fixture, "zip"));
         assert!(["segment-", "snapshot-", "run-"].iter().all(|prefix| files::has(&folder, prefix)));

@@ -4,7 +4,7 @@
 //! when a test opens it. Every broker ends by `kill -9`.
 
 use crate::compatibility::files::{self, Files};
-use crate::compatibility::fixture::{Medium, Storage};
+use crate::compatibility::fixture::{self, Medium, Storage};
 use crate::compatibility::program::{HISTORY, Program, Server};
 use crate::compatibility::script::Player;
 use crate::compatibility::session::Session;
@@ -12,6 +12,7 @@ use crate::compatibility::{here, wait_for};
 use ottla_disk_format::{Geometry, Identity};
 use serde_json::{Value, json};
 use std::path::Path;
+use tempfile::TempPath;
 
 const HOUR: u64 = 3600;
 const CENTURY: u64 = 100 * 365 * 24 * HOUR;
@@ -21,28 +22,70 @@ const SHORT_TAIL: &str = "ottla.tail.max.batches=16";
 #[test]
 #[ignore = "writes a fixture"]
 fn write_fixture() {
-    let name = std::env::var("FIXTURE").unwrap();
-    std::fs::create_dir(here("fixtures").join(&name)).expect("a fixture is never written again");
-    let scratch = tempfile::tempdir().unwrap();
-    let library = scratch.path().join("future.so");
-    let mut compiler = std::process::Command::new("cc");
-    assert!(
-        compiler
-            .args(["-shared", "-fPIC", "-o"])
-            .arg(&library)
-            .arg(here("future.c"))
-            .status()
-            .unwrap()
-            .success()
-    );
+    let name = create_fixture();
+    let library = compile_future_clock();
     for medium in [Medium::Folder, Medium::Bucket] {
         let storage = Storage::new(medium, initial_files(medium));
         let mut players = [Player::new("a"), Player::new("b")];
         write(&storage, &library, &mut players);
         files::pack(&storage.files(), &medium.file(&name, "zip"));
-        let answers = record(&Storage::of_fixture(medium, &name), &mut players);
+        let later: &[&str] = match medium {
+            Medium::Folder => &["read schemas", "continue schemas"],
+            Medium::Bucket => &["read schemas", "continue schemas", "continue permits"],
+        };
+        let answers = record(&Storage::of_fixture(medium, &name), &mut players, later);
         std::fs::write(medium.file(&name, "jsonl"), answers).unwrap();
     }
+    if std::env::var_os("RELEASED_BINARY").is_some() {
+        let folder = Storage::of_fixture(Medium::Folder, &name);
+        let backup = Storage::new(Medium::Folder, Files::new());
+        Program::released().output(&["backup", backup.path(), "--data", folder.path()]);
+        files::pack(&backup.files(), &fixture::backup_file(&name));
+    }
+}
+
+/// A cluster that began with the first release, and whose operator has upgraded it without ever raising its level.
+#[test]
+#[ignore = "writes a fixture"]
+fn write_unraised_bucket() {
+    let name = create_fixture();
+    let library = compile_future_clock();
+    let program = ahead(&library, CENTURY);
+    let storage = Storage::new(Medium::Bucket, Files::new());
+    let [mut first, mut second] = [Player::new("a"), Player::new("b")];
+    let server = storage.serve(&program, &["ottla.cluster.level.max=2"]);
+    first.play("idle", &mut Session::log_in(&server), None);
+    drop(server);
+    write_runs(&storage, &program, &mut first);
+    write_state(&storage, &program, &mut first, "2");
+    write_snapshot(&storage, &program, &mut first);
+    write_runs(&storage, &program, &mut second);
+    write_state(&storage, &program, &mut second, "2");
+    files::pack(&storage.files(), &Medium::Bucket.file(&name, "zip"));
+    let answers = record(&Storage::of_fixture(Medium::Bucket, &name), &mut [first, second], &[]);
+    std::fs::write(Medium::Bucket.file(&name, "jsonl"), answers).unwrap();
+}
+
+/// Returns its name.
+fn create_fixture() -> String {
+    let name = std::env::var("FIXTURE").unwrap();
+    // This fails for an existing fixture, which is never written again.
+    std::fs::create_dir(here("fixtures").join(&name)).unwrap();
+    name
+}
+
+fn compile_future_clock() -> TempPath {
+    let library = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+    let mut compiler = std::process::Command::new("cc");
+    compiler.args(["-shared", "-fPIC", "-o"]).arg(&library).arg(here("future.c"));
+    assert!(compiler.status().unwrap().success());
+    library
+}
+
+fn ahead(library: &Path, seconds: u64) -> Program {
+    let mut program = Program::released();
+    program.environment = vec![("LD_PRELOAD", library.into()), ("SECONDS_AHEAD", seconds.to_string().into())];
+    program
 }
 
 /// A folder gets the smallest segments, as it does on a small disk, because only whole segments are adopted.
@@ -54,15 +97,13 @@ fn initial_files(medium: Medium) -> Files {
 
 /// The first player's state ends up in the snapshot, and the second one's in the log after it.
 fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
-    let ahead = |seconds: u64| {
-        let mut program = Program::released();
-        program.environment =
-            vec![("LD_PRELOAD", library.into()), ("SECONDS_AHEAD", seconds.to_string().into())];
-        program
-    };
+    let ahead = |seconds| ahead(library, seconds);
     // An import would give a bucket the highest level at once.
     if let Storage::Folder(folder) = storage {
         write_import(folder.path(), &ahead(CENTURY));
+        if highest_level(&ahead(0)).parse::<i16>().unwrap() >= 12 {
+            write_held_outbox(storage, &ahead(CENTURY));
+        }
     }
     let server = storage.serve(&ahead(CENTURY), &["ottla.cluster.level.max=1"]);
     first.play("idle", &mut Session::log_in(&server), None);
@@ -78,11 +119,7 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
         program.settings.push(HISTORY);
         write_section(storage, &program, first, "deletions");
     }
-    let older = newest_snapshot(storage);
-    let server = storage.serve(&program, &["ottla.snapshot.bytes=1048576"]);
-    first.play("once", &mut Session::log_in(&server), None);
-    wait_for("a snapshot", || newest_snapshot(storage) > older);
-    drop(server);
+    write_snapshot(storage, &program, first);
 
     let expiry = ["producer.id.expiration.ms=7200000", "transactional.id.expiration.ms=7200000"];
     let server = storage.serve(&program, &expiry);
@@ -109,19 +146,26 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
 
 /// Only a folder has an outbox, because a cluster would refuse the nodes that lack its settings.
 fn write_outbox(storage: &Storage, program: &Program) {
+    stream_outbox(storage, program, "shop", &["delete=true"]);
+}
+
+/// This comes before the players' state, because the start that holds an outbox also fences the clients.
+fn write_held_outbox(storage: &Storage, program: &Program) {
+    stream_outbox(storage, program, "staged", &["publication=ottla_shop", "topic=staged"]);
+    std::fs::write(Path::new(storage.path()).join("copied"), "").unwrap();
+    drop(storage.serve(program, &[]));
+}
+
+fn stream_outbox(storage: &Storage, program: &Program, name: &str, settings: &[&str]) {
     let Ok(url) = std::env::var("OUTBOX_URL") else {
         panic!("CONTRIBUTING.md has the command that starts the database")
     };
-    let server = storage.serve(
-        program,
-        &[
-            &format!("ottla.outbox.shop.url={url}"),
-            "ottla.outbox.shop.delete=true",
-            "ottla.outbox.shop.principal=User:admin",
-        ],
-    );
+    let url = format!("url={url}");
+    let settings = [&[&url, "principal=User:admin"], settings].concat();
+    let settings = Vec::from_iter(settings.iter().map(|setting| format!("ottla.outbox.{name}.{setting}")));
+    let server = storage.serve(program, &Vec::from_iter(settings.iter().map(String::as_str)));
     wait_for("the outbox", || {
-        server.metric(r#"ottla_outbox_state{outbox="shop",state="streaming"}"#) == Some(1.0)
+        server.metric(&format!(r#"ottla_outbox_state{{outbox="{name}",state="streaming"}}"#)) == Some(1.0)
     });
 }
 
@@ -135,6 +179,13 @@ fn write_permit(storage: &Storage, program: &Program, player: &mut Player) {
     player.play("permits", &mut Session::log_in(&server), None);
     // The leader must not notice the end of its witness.
     drop(server);
+}
+
+fn write_snapshot(storage: &Storage, program: &Program, player: &mut Player) {
+    let older = newest_snapshot(storage);
+    let server = storage.serve(program, &["ottla.snapshot.bytes=1048576"]);
+    player.play("once", &mut Session::log_in(&server), None);
+    wait_for("a snapshot", || newest_snapshot(storage) > older);
 }
 
 fn newest_snapshot(storage: &Storage) -> Option<String> {
@@ -214,19 +265,17 @@ fn raise_level(program: &Program, server: &Server, level: &str) {
     ]);
 }
 
-/// What the writing version answers on its own data, at the true time.
-fn record(storage: &Storage, players: &mut [Player; 2]) -> String {
+/// What the writing version answers on its own data, at the true time. `later` has the sections that need a
+/// level above 2.
+fn record(storage: &Storage, players: &mut [Player; 2], later: &[&str]) -> String {
     let first: &[&str] = match storage {
         Storage::Folder(_) => &["read adopted", "read", "continue", "undelete"],
         Storage::Bucket(_) => &["read", "continue"],
     };
     // The first player has written to a bucket at a level without the registry and without permits.
     let without_schemas = usize::from(matches!(storage, Storage::Bucket(_)));
-    let later: &[&str] = match storage {
-        Storage::Folder(_) => &["read schemas", "continue schemas"],
-        Storage::Bucket(_) => &["read schemas", "continue schemas", "continue permits"],
-    };
-    let lives = [(first, later), (&["read again"], &["read schemas"])];
+    let later_again: &[&str] = if later.is_empty() { &[] } else { &["read schemas"] };
+    let lives = [(first, later), (&["read again"], later_again)];
     let mut program = Program::released();
     program.settings.extend(matches!(storage, Storage::Folder(_)).then_some(HISTORY));
     let lives = lives.map(|(sections, schema_sections)| {

@@ -163,10 +163,11 @@ pub(crate) fn data() -> (tempfile::TempDir, PathBuf) {
     (folder, data)
 }
 
-/// Copies a data folder, with holes where zeros are.
+/// Copies a data folder, with holes where zeros are. A broker takes the copy for the folder itself.
 pub(crate) fn copy(from: &Path, to: &Path) {
     let status = Command::new("cp").args(["-r", "--sparse=always"]).arg(from).arg(to).status();
     assert!(status.unwrap().success());
+    ottla_store::promote(&ottla_store::DiskMedium::open(to).unwrap(), true).unwrap();
 }
 
 /// Changes one byte of a file.

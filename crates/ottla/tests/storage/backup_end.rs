@@ -26,6 +26,8 @@ fn last_segment(world: &World) -> PathBuf {
 fn a_backup_that_was_cut_short_is_refused_everywhere() {
     for (is_removed, reason) in [(false, "the backup is incomplete"), (true, "is missing")] {
         let world = with_a_backup();
+        // Otherwise `serve` would refuse it merely for being a backup.
+        std::fs::remove_file(world.path("copy/this-is-a-backup")).unwrap();
         let segment = last_segment(&world);
         if is_removed {
             std::fs::remove_file(&segment).unwrap();
@@ -36,6 +38,7 @@ fn a_backup_that_was_cut_short_is_refused_everywhere() {
             "log verify copy",
             "serve --data copy",
             "restore copy restored --until now",
+            "restore copy third",
             "backup second --data copy",
         ] {
             let outcome = world.run(line, "");
@@ -76,9 +79,10 @@ fn a_time_after_the_end_of_a_backup_is_refused() {
 }
 
 #[test]
-fn a_backup_without_a_recorded_end_opens_and_so_does_one_that_was_continued() {
+fn an_unmarked_backup_opens_with_or_without_a_recorded_end_and_after_it_was_continued() {
     for has_end in [false, true] {
         let world = with_a_backup();
+        std::fs::remove_file(world.path("copy/this-is-a-backup")).unwrap();
         if !has_end {
             std::fs::remove_file(world.path("copy/backup")).unwrap();
         }

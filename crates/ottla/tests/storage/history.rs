@@ -99,10 +99,9 @@ fn what_cannot_be_restored_is_refused_and_leaves_no_folder() {
         ("restore data copy --until yesterday", 2, "expected a time"),
         ("restore data copy --until now --resume", 2, "cannot be used with"),
         ("restore data data --until now", 1, "not empty"),
-        ("restore data copy", 2, "--until TIME"),
         ("restore plain copy --until now", 1, "ottla.history.ms"),
         ("restore archived copy --until now", 2, "use the bucket as the source"),
-        ("restore copy other --until now", 2, "SOURCE must be a broker's data directory"),
+        ("restore copy other --until now", 2, "SOURCE must be a backup, a broker's data directory"),
         ("history s3://events/s", 1, "has no history"),
         ("history s3://events/other", 2, "no log in the bucket"),
     ] {

@@ -61,7 +61,9 @@ fn the_command_that_a_backup_prints_keeps_its_records_and_its_history() {
         let listing = world.out(&format!("history {folder} -o json"), "");
         serde_json::from_str::<serde_json::Value>(&listing).unwrap()["from"].as_str().unwrap().to_owned()
     };
-    let printed = world.out("backup copy --data data", "");
+    let printed = world.out("backup saved --data data", "");
+    let restore = printed.trim().split_once("restore with: ottla ").unwrap().1;
+    let printed = world.out(&restore.replace("DIRECTORY", "copy"), "");
     let flags = printed.trim().split_once("ottla serve ").unwrap().1;
     for _ in 0..2 {
         let log = assert_keeps_the_record(&world, &format!("{flags} {NO_GRACE}"));

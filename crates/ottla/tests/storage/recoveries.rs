@@ -232,9 +232,11 @@ fn fences_clients(recovery: &Recovery) {
 }
 
 #[test]
-fn c_51_the_first_start_on_a_backup_fences_clients() {
+fn c_51_the_first_start_on_a_restored_backup_fences_clients() {
     let copy = Some("backup copy --data data");
-    fences_clients(&Recovery { before: FOLDER, copy, recover: "backup data --data copy", after: FOLDER });
+    for recover in ["restore copy data", "restore copy data --promote", "backup data --data copy"] {
+        fences_clients(&Recovery { before: FOLDER, copy, recover, after: FOLDER });
+    }
 }
 
 #[test]
@@ -242,7 +244,7 @@ fn c_51_a_restored_instant_fences_clients() {
     fences_clients(&Recovery {
         before: "--data data --set ottla.history.ms=1h",
         copy: Some("restore data copy --until now"),
-        recover: "backup data --data copy",
+        recover: "restore copy data",
         after: FOLDER,
     });
 }
@@ -298,7 +300,7 @@ fn c_51_the_backup_of_an_older_version_fences_clients() {
     let world = World::new();
     let open = Broker::start(&world, FOLDER).fill();
     world.out("backup copy --data data", "");
-    std::fs::remove_file(world.path("copy/copied")).unwrap();
+    world.shell("rm copy/copied copy/this-is-a-backup");
     assert_eq!(Broker::start(&world, "--data copy").commit(&open), ErrorCode::INVALID_PRODUCER_ID_MAPPING);
 }
 
@@ -327,4 +329,64 @@ fn c_51_a_planned_move_fences_no_client() {
     assert_eq!(broker.heartbeat(member_epoch).0, ErrorCode::NONE);
     assert_eq!(broker.records("transactions"), "A\nB\n");
     assert_eq!(broker.register("next"), 2);
+}
+
+/// Runs `put_back` after a broker has gone further than the copy that `cp` made.
+fn keeps_ids_apart(put_back: &str) {
+    let world = World::new();
+    let broker = Broker::start(&world, FOLDER);
+    broker.ask("topic create plain --partitions 1");
+    broker.serving.stop();
+    world.shell("cp -a data copy");
+    let broker = Broker::start(&world, FOLDER);
+    let mut old = broker.init(None);
+    broker.send(&mut old, "plain", "lost");
+    let lost_schema = broker.register("lost");
+    broker.serving.stop();
+
+    world.shell(put_back);
+    let broker = Broker::start(&world, FOLDER);
+    let mut new = broker.init(None);
+    broker.send(&mut new, "plain", "new 1");
+    broker.send(&mut new, "plain", "new 2");
+    broker.send(&mut old, "plain", "old");
+    assert_eq!(broker.records("plain"), "new 1\nnew 2\nold\n");
+    assert_ne!(broker.register("new"), lost_schema);
+}
+
+#[test]
+fn c_51_a_copy_from_another_program_is_recognized() {
+    keeps_ids_apart("rm -r data; mv copy data");
+    keeps_ids_apart("rm data/closed-*; cp -a copy/. data");
+}
+
+#[test]
+fn c_51_a_rollback_that_leaves_no_trace_still_gets_new_producer_ids() {
+    let world = World::new();
+    Broker::start(&world, FOLDER).serving.stop();
+    // Without this file, a copy looks as a snapshot of the file system does.
+    world.shell("cp -a data copy; rm copy/born-*");
+    let lost = Broker::start(&world, FOLDER).init(None);
+    assert_ne!(Broker::start(&world, "--data copy").init(None).id, lost.id);
+}
+
+#[test]
+fn c_51_the_operator_says_whether_a_copy_with_transactions_was_moved() {
+    let world = World::new();
+    let broker = Broker::start(&world, FOLDER);
+    let open = broker.fill();
+    broker.serving.stop();
+    world.shell("cp -a data moved; cp -a data earlier");
+    assert!(world.refusal("--data moved").contains("--moved`"));
+    assert!(
+        world.err(&format!("import folder moved {CLUSTER}"), 1).contains("`ottla promote moved --moved`")
+    );
+
+    world.out("promote moved --moved", "");
+    let broker = Broker::start(&world, "--data moved");
+    assert_eq!(broker.commit(&open), ErrorCode::NONE);
+    assert_eq!(broker.register("next"), 2);
+
+    world.out("promote earlier", "");
+    assert_eq!(Broker::start(&world, "--data earlier").commit(&open), ErrorCode::INVALID_PRODUCER_ID_MAPPING);
 }

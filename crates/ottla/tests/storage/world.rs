@@ -84,6 +84,28 @@ impl World {
         outcome.err
     }
 
+    /// The message of a start that must fail.
+    pub(crate) fn refusal(&self, flags: &str) -> String {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let mut command = self.command(&format!("serve {flags}"));
+        let mut process = BrokerProcess::spawn(command.stderr(log.reopen().unwrap()));
+        assert!(!process.await_ready(), "a broker has started with {flags}");
+        assert!(!process.await_exit().success());
+        std::fs::read_to_string(&log).unwrap()
+    }
+
+    /// Runs a line of the shell, in which `ottla` is this build. Returns its output.
+    pub(crate) fn shell(&self, line: &str) -> String {
+        let ottla = self.command("");
+        let script = format!(r#"ottla() {{ "$0" "$@"; }}; {line}"#);
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", &script]).arg(ottla.get_program()).current_dir(self.folder.path());
+        let output =
+            shell.envs(ottla.get_envs().filter_map(|(name, value)| Some((name, value?)))).output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
     pub(crate) fn serve(&self, flags: &str) -> Serving {
         let log = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         let mut command = self.command(&format!("serve {flags}"));

@@ -4,7 +4,7 @@
 use super::sync_verdict::SyncVerdict;
 use super::{FreeingPermit, Medium, MediumFile, RemovedFile, is_shortage};
 use crate::error::OpenError;
-use crate::names::IDENTITY;
+use crate::names::{BACKUP_MARK, IDENTITY};
 use ottla_disk_format::BLOCK;
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read};
@@ -52,8 +52,14 @@ impl Drop for HeldLock {
 
 impl DiskMedium {
     /// Opens `folder`, makes it if it does not exist, and locks it.
+    ///
+    /// # Errors
+    /// The folder is a backup or cannot be written to, or another process uses it.
     pub fn open(folder: &Path) -> Result<DiskMedium, OpenError> {
         let name = folder.display().to_string();
+        if is_backup(folder) {
+            return Err(OpenError::Backup { folder: name });
+        }
         make_folder(folder, &mut sync_folder)
             .map_err(OpenError::medium(&name, "creating the data directory"))?;
         let path = folder.join(LOCK);
@@ -65,7 +71,7 @@ impl DiskMedium {
             .mode(FILE_MODE)
             .open(&path)
             .map_err(OpenError::medium(&path.display().to_string(), "opening the lock file"))?;
-        take_lock(&lock, name)?;
+        check_locked(lock.try_lock(), &lock, name)?;
         write_pid(&lock).map_err(OpenError::medium(&path.display().to_string(), "writing the lock file"))?;
         let buffered = open_direct(&path, true).err().map(|error| format!("O_DIRECT failed: {error}"));
         Ok(DiskMedium {
@@ -86,10 +92,7 @@ impl DiskMedium {
     pub fn open_to_read(folder: &Path) -> Result<DiskMedium, OpenError> {
         let name = folder.display().to_string();
         std::fs::read_dir(folder).map_err(OpenError::medium(&name, "reading the data directory"))?;
-        let lock = lock_file(folder).map_err(OpenError::medium(&name, "opening the lock file"))?;
-        take_lock(&lock, name)?;
-        // A process that finds the folder locked reads our process id, if the lock file can be written.
-        let _ = write_pid(&lock);
+        let lock = lock_for_reading(folder, name)?;
         let buffered = Some("it is opened read-only".to_owned());
         Ok(DiskMedium {
             folder: folder.to_owned(),
@@ -120,6 +123,12 @@ impl DiskMedium {
         })
     }
 
+    /// Whether a new log can go into `folder`. A fresh ext4 volume has `lost+found`, which is no content.
+    pub fn is_vacant(folder: &Path) -> bool {
+        let mut entries = folder.read_dir().into_iter().flatten();
+        entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found"))
+    }
+
     /// The same folder, written through the page cache: a write does not wait for the disk, a sync does. Runs, and
     /// large writes to segments, still bypass the cache where the file system allows that, because that is faster.
     #[must_use]
@@ -144,17 +153,31 @@ impl DiskMedium {
     }
 }
 
-/// The lock file. A copy of a folder may lack it, and a folder that cannot be written to has no writer to exclude:
-/// then the folder itself is locked.
-fn lock_file(folder: &Path) -> io::Result<File> {
-    let path = folder.join(LOCK);
-    let writable =
-        OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(FILE_MODE).open(&path);
-    writable.or_else(|_| File::open(&path)).or_else(|_| File::open(folder))
+fn is_backup(folder: &Path) -> bool {
+    folder.join(BACKUP_MARK).exists()
 }
 
-fn take_lock(lock: &File, folder: String) -> Result<(), OpenError> {
-    match lock.try_lock() {
+fn lock_for_reading(folder: &Path, name: String) -> Result<File, OpenError> {
+    let path = folder.join(LOCK);
+    let mut writable = OpenOptions::new();
+    writable.read(true).write(true).create(true).truncate(false).mode(FILE_MODE);
+    if !is_backup(folder)
+        && let Ok(lock) = writable.open(&path)
+    {
+        check_locked(lock.try_lock(), &lock, name)?;
+        // The process id only improves the error message of a process that finds the folder locked.
+        let _ = write_pid(&lock);
+        return Ok(lock);
+    }
+    // A copy may lack the lock file. NFS grants an exclusive lock only for a file that is open for writing.
+    let lock = File::open(&path).or_else(|_| File::open(folder));
+    let lock = lock.map_err(OpenError::medium(&name, "opening the lock file"))?;
+    check_locked(lock.try_lock_shared(), &lock, name)?;
+    Ok(lock)
+}
+
+fn check_locked(attempt: Result<(), TryLockError>, lock: &File, folder: String) -> Result<(), OpenError> {
+    match attempt {
         Ok(()) => Ok(()),
         Err(TryLockError::WouldBlock) => Err(OpenError::Locked { folder, pid: read_pid(lock) }),
         Err(TryLockError::Error(source)) => {
@@ -200,6 +223,27 @@ fn open_direct(path: &Path, is_writable: bool) -> io::Result<File> {
 fn open_direct(_path: &Path, _is_writable: bool) -> io::Result<File> {
     let _ = OpenOptions::custom_flags;
     Err(ErrorKind::Unsupported.into())
+}
+
+/// Linux lets no program set the birth time. The standard library does not report it with musl.
+#[cfg(target_os = "linux")]
+fn birth_stamp(path: &Path) -> io::Result<Option<String>> {
+    use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+    match statx(CWD, path, AtFlags::empty(), StatxFlags::BTIME) {
+        Ok(found) if found.stx_mask & StatxFlags::BTIME.bits() != 0 => {
+            Ok(Some(format!("{}.{:09}", found.stx_btime.tv_sec, found.stx_btime.tv_nsec)))
+        }
+        Ok(_) | Err(rustix::io::Errno::NOSYS) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// On macOS, a copy can keep the birth time, so the stamp includes the inode.
+#[cfg(not(target_os = "linux"))]
+fn birth_stamp(path: &Path) -> io::Result<Option<String>> {
+    let metadata = path.metadata()?;
+    let birth = metadata.created().ok().and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok());
+    Ok(birth.map(|birth| format!("{}.{}", birth.as_secs(), metadata.ino())))
 }
 
 #[cfg(target_os = "linux")]
@@ -310,6 +354,14 @@ impl Medium for DiskMedium {
         let is_replaced = own.zip(inode(self.folder.metadata())).is_some_and(|(own, found)| own != found);
         // Another error may pass, and a write reports it if it does not.
         Some(is_replaced || matches!(self.folder.join(IDENTITY).try_exists(), Ok(false)))
+    }
+
+    fn birth_stamp(&self, name: &str) -> io::Result<Option<String>> {
+        birth_stamp(&self.folder.join(name))
+    }
+
+    fn path(&self) -> String {
+        self.folder.display().to_string()
     }
 
     fn describe(&self) -> String {
@@ -508,6 +560,16 @@ mod tests {
         assert!(error.contains(&folder.path().display().to_string()), "{error}");
         drop(first);
         DiskMedium::open(folder.path()).unwrap();
+    }
+
+    #[test]
+    fn readers_of_a_backup_share_its_lock_and_write_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        File::create(folder.path().join(BACKUP_MARK)).unwrap();
+        let _first = DiskMedium::open_to_read(folder.path()).unwrap();
+        let second = DiskMedium::open_to_read(folder.path()).unwrap();
+        assert!(matches!(DiskMedium::open(folder.path()), Err(OpenError::Backup { .. })));
+        assert_eq!(second.list().unwrap(), [BACKUP_MARK]);
     }
 
     #[test]

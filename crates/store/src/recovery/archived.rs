@@ -1,5 +1,5 @@
 //! Opens a folder with an archive. The archive must be a prefix of the folder's log. The folder then seals it, which
-//! fences late requests of the previous process, and any broker on a copy of the folder.
+//! fences late requests of the previous process, and a broker on a folder that this one has replaced.
 
 use super::bucket_scan::BucketScan;
 use super::identity::read_or_make;
@@ -8,6 +8,7 @@ use crate::error::OpenError;
 use crate::medium::Medium;
 use crate::names::{ARCHIVED, Listing, segment_name};
 use crate::options::{BucketOptions, Callbacks, Options};
+use crate::origin::Origin;
 use crate::remote::{BucketBlobs, BucketIdentity, Epoch, Usage};
 use crate::segments::SegmentFiles;
 use crate::snapshot::find_newest;
@@ -74,6 +75,10 @@ fn bind(medium: &dyn Medium, client: &Client, options: &Options) -> Result<Bucke
         _ => None,
     };
     refusal.map_or(Ok(()), |why| Err(OpenError::Refused(why)))?;
+    // Sealing the archive would stop the original's broker.
+    if !Origin::of(medium, &files)?.owns_resources() {
+        return Err(OpenError::UndeclaredCopy { folder: medium.path() });
+    }
     remove_temporary(medium, &files)?;
     if !files.is_archived {
         medium.create(ARCHIVED).and_then(|_| medium.sync_names()).map_err(failed("marking"))?;

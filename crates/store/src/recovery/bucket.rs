@@ -351,7 +351,7 @@ impl LogFollower {
         let log = start(options, callbacks, stats, storage, chain, snapshot_state(&listing, skipped));
         let log = log.map_err(|error| if epoch.is_deposed() { OpenError::Outdated } else { error })?;
         let recovery = RecoveryReport::new(scan.snapshot, skipped, scan.records, chain);
-        Ok(OpenLog { log, recovery, copy_mark: None })
+        Ok(OpenLog { log, recovery, marks: None })
     }
 }
 

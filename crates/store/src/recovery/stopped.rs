@@ -8,6 +8,7 @@ use crate::group_store::GroupStore;
 use crate::medium::Medium;
 use crate::names::Listing;
 use crate::options::{BucketOptions, Options};
+use crate::origin::Origin;
 use crate::remote::{BucketBlobs, BucketIdentity, Epoch, SlotStore, Usage};
 use crate::segments::{SegmentFiles, SegmentStore};
 use crate::snapshot::find_newest;
@@ -31,7 +32,7 @@ pub struct StoppedLog {
     pub(crate) slots: Option<Arc<SlotStore>>,
     pub(crate) blobs: Arc<dyn BlobStore>,
     archive: Option<BucketScan>,
-    may_lack_end: bool,
+    origin: Origin,
 }
 
 impl StoppedLog {
@@ -58,6 +59,7 @@ impl StoppedLog {
         };
         let archive = archive.map(|client| check_archive(&*medium, identity, client)).transpose()?;
         let listing = list(&*medium, &*blobs)?;
+        let origin = Origin::of(&*medium, &listing)?;
         let snapshots = find_newest(&*blobs, &identity, listing.snapshots.iter().copied())?;
         let files = SegmentFiles::new(medium, identity, &listing);
         let scan = recover(files, &listing, snapshots, true, replay)?.scan;
@@ -73,7 +75,7 @@ impl StoppedLog {
             slots: None,
             blobs,
             archive,
-            may_lack_end: listing.is_copy(),
+            origin,
         })
     }
 
@@ -95,16 +97,16 @@ impl StoppedLog {
             slots: Some(slots),
             blobs: Arc::new(BucketBlobs::load(client, None)?),
             archive: Some(scan),
-            may_lack_end: true,
+            origin: Origin::Replacement,
         };
         client.clock.sleep(ARCHIVE_SILENCE);
         log.check_unchanged()?;
         Ok(log)
     }
 
-    /// Whether its broker may have acknowledged more: it is a copy, or an archive without its folder.
-    pub fn may_lack_end(&self) -> bool {
-        self.may_lack_end
+    /// Whether it is a copy. An archive without its folder replaces that folder, but may lack its last writes.
+    pub fn origin(&self) -> Origin {
+        self.origin
     }
 
     /// Fails if the archive has grown since it was read.

@@ -90,6 +90,41 @@ pub enum OutboxPhase {
     Diverged,
     /// It does nothing. Without this phase, an outbox that is still configured would start from scratch.
     Deleted,
+    /// Recovering, but held.
+    HeldRecovering,
+    /// Streaming, but held.
+    HeldStreaming,
+    /// Diverged, but held.
+    HeldDiverged,
+}
+
+impl OutboxPhase {
+    /// The phase in a working copy. A held relay leaves the database alone, because the original may still use it.
+    #[must_use]
+    pub fn held(self) -> OutboxPhase {
+        match self {
+            OutboxPhase::Recovering => OutboxPhase::HeldRecovering,
+            OutboxPhase::Streaming => OutboxPhase::HeldStreaming,
+            OutboxPhase::Diverged => OutboxPhase::HeldDiverged,
+            other => other,
+        }
+    }
+
+    /// The phase once the copy has replaced its original.
+    #[must_use]
+    pub fn released(self) -> OutboxPhase {
+        match self {
+            OutboxPhase::HeldRecovering => OutboxPhase::Recovering,
+            OutboxPhase::HeldStreaming => OutboxPhase::Streaming,
+            OutboxPhase::HeldDiverged => OutboxPhase::Diverged,
+            other => other,
+        }
+    }
+
+    /// Whether this is the result of [`OutboxPhase::held`].
+    pub fn is_held(self) -> bool {
+        self.released() != self
+    }
 }
 
 /// How the rows in the table, without those in the id lists, relate to the unpublished rows.

@@ -17,7 +17,7 @@ const BUCKET_LAG: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum RecoveryKind {
-    /// The first start on the result of `ottla backup`
+    /// `ottla restore` from a backup
     Backup,
     /// `ottla restore --until`
     Until,
@@ -103,7 +103,7 @@ impl Broker {
         let bucket = Storage::Bucket(self.store_port);
         let (line, storage) = match self.kind {
             RecoveryKind::Backup | RecoveryKind::Until => {
-                ("backup node-1/data --data copy".to_owned(), Storage::Folder)
+                ("restore copy node-1/data --promote".to_owned(), Storage::Folder)
             }
             RecoveryKind::Restore => (format!("restore {BUCKET} node-1/data"), Storage::Folder),
             RecoveryKind::Resume => (format!("restore {BUCKET} node-1/data --resume"), bucket),

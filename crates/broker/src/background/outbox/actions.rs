@@ -6,6 +6,7 @@ use super::halt::Halt;
 use super::relay::Relay;
 use ottla_outbox::status::{Action, State};
 use ottla_outbox::{id_list, start};
+use ottla_types::record::{OutboxPhase, OutboxState};
 
 impl Relay {
     pub(super) async fn act(&mut self, action: Action) -> Result<(), Halt> {
@@ -17,9 +18,13 @@ impl Relay {
                 }
                 self.skipped = self.refused;
             }
-            Action::ResumeFromTable | Action::ResumeFromSlot | Action::ResumeFromNow => {
+            Action::Resume if !self.is_held() => {
+                return Err(Halt::stopped("the outbox is not held, so say where to continue with --from"));
+            }
+            Action::Resume | Action::ResumeFromTable | Action::ResumeFromSlot | Action::ResumeFromNow => {
                 self.resume(action).await?
             }
+            Action::Delete if self.is_held() => self.publisher.forget().await?,
             Action::Delete => self.delete().await?,
         }
         self.reporter.behind(None);
@@ -30,11 +35,16 @@ impl Relay {
     async fn resume(&mut self, action: Action) -> Result<(), Halt> {
         let mut connections = self.connect().await?;
         let found = self.inspect(&mut connections).await?;
-        let stored = self.publisher.stored.clone();
+        let released = |stored: OutboxState| OutboxState { phase: stored.phase.released(), ..stored };
+        let stored = self.publisher.stored.clone().map(released);
         let stored = stored.as_ref();
+        let owns_slot = !self.is_held() && stored.is_some_and(|stored| stored.phase != OutboxPhase::Deleted);
         let slot_is = |how| Halt::stopped(format!("the slot {:?} is {how}", self.config.slot));
-        if stored.is_none() && found.slot.is_some_and(|slot| slot.is_active) {
+        if !owns_slot && found.slot.is_some_and(|slot| slot.is_active) {
             return Err(slot_is("in use: stop its client first"));
+        }
+        if let (Action::Resume, Some(stored)) = (action, stored) {
+            return self.publisher.store(stored).await;
         }
         let mut state = match action {
             Action::ResumeFromSlot => {

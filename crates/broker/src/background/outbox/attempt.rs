@@ -30,6 +30,13 @@ impl Relay {
             );
             return Err(Halt::Pause(State::Deleted, why));
         }
+        if self.is_held() {
+            return Err(Halt::stopped(format!(
+                "this is a working copy, so the slot and the table belong to the original. If the original will \
+                 never run again, take them over with `ottla outbox resume {}`",
+                self.config.name
+            )));
+        }
         let mut connections = self.connect().await?;
         let found = self.inspect(&mut connections).await?;
         let mut state = match start::decide(&self.config, self.publisher.stored.as_ref(), &found) {

@@ -237,6 +237,7 @@ impl Publisher {
                 status.position = (state.position.lsn.0 > 0).then(|| state.position.lsn.to_string());
                 status.can_recover = state.table == TableContent::Exact;
                 status.recoveries = state.recoveries;
+                status.is_held = state.phase.is_held();
             });
         }
         self.stored = stored;

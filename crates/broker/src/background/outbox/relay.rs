@@ -36,6 +36,10 @@ impl Relay {
         }
     }
 
+    pub(super) fn is_held(&self) -> bool {
+        self.publisher.stored.as_ref().is_some_and(|stored| stored.phase.is_held())
+    }
+
     pub(super) async fn connect(&self) -> Result<Connections, Halt> {
         match &self.reporter.ctx.outbox_database {
             Some(database) => Ok(database.connect(Arc::clone(&self.config)).await?),

@@ -1,0 +1,93 @@
+//! A backup is never written to, and a working copy takes nothing from its original until it is promoted.
+
+use crate::storage::world::{Serving, World, wait_until};
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+
+const ARCHIVE: &str = "--archive --bucket s3://events/log";
+
+fn produce(world: &World, broker: &Serving, value: &str) {
+    world.out(&format!("produce orders -b {}", broker.address), &format!("{value}\n"));
+}
+
+fn records(world: &World, broker: &Serving) -> String {
+    world.out(&format!("consume orders --exit-at-end -b {}", broker.address), "")
+}
+
+fn files(world: &World, folder: &str) -> BTreeMap<OsString, Vec<u8>> {
+    let entries = world.path(folder).read_dir().unwrap().map(Result::unwrap);
+    entries.map(|entry| (entry.file_name(), std::fs::read(entry.path()).unwrap())).collect()
+}
+
+#[test]
+fn no_command_changes_a_backup_of_a_directory_or_a_bucket() {
+    for place in ["--data data", "--bucket s3://events/log"] {
+        let world = World::new();
+        let broker = world.serve(place);
+        produce(&world, &broker, "kept");
+        world.out(&format!("backup monday {place}"), "");
+        let before = files(&world, "monday");
+
+        assert!(world.refusal("--data monday").contains("`ottla restore "));
+        for line in ["user add ann --data monday", "promote monday"] {
+            assert!(world.err(line, 1).contains("this is a backup"), "{line}");
+        }
+        world.out("log verify monday", "");
+        world.out("import folder monday --bucket s3://events/staging", "");
+        world.out("restore monday copy", "");
+        let copy = world.serve("--data copy");
+        produce(&world, &copy, "new");
+        assert_eq!(records(&world, &copy), "kept\nnew\n");
+        assert!(files(&world, "monday") == before, "{place}");
+    }
+}
+
+#[test]
+fn the_printed_commands_lead_from_a_backup_to_a_broker() {
+    let world = World::new();
+    produce(&world, &world.serve("--data data"), "kept");
+    let advice = |output: String, label: &str| {
+        let command = output.lines().find_map(|line| Some(line.split_once(label)?.1.to_owned()));
+        command.unwrap_or_else(|| panic!("{output}"))
+    };
+    let restore = advice(world.shell("ottla backup 'last $week' --data data"), "restore with: ");
+    let restored = world.shell(&restore);
+    world.shell(&advice(restored.clone(), "first run: "));
+    let broker = world.serve(&advice(restored, "ottla serve "));
+    assert_eq!(records(&world, &broker), "kept\n");
+}
+
+#[test]
+fn a_fresh_ext4_volume_counts_as_empty() {
+    let world = World::new();
+    produce(&world, &world.serve("--data data"), "kept");
+    world.shell("mkdir -p backup/lost+found restored/lost+found salvaged/lost+found used/notes");
+    world.out("backup backup --data data", "");
+    world.out("restore backup restored", "");
+    world.out("log salvage backup --to salvaged", "");
+    assert_eq!(records(&world, &world.serve("--data restored")), "kept\n");
+    assert!(world.err("restore backup used", 1).contains("not empty"));
+}
+
+#[test]
+fn a_copy_takes_the_archive_only_once_it_is_promoted() {
+    let world = World::new();
+    let original = world.serve(&format!("--data data {ARCHIVE}"));
+    produce(&world, &original, "archived");
+    original.stop();
+    world.shell("cp -a data copy");
+
+    let objects = world.store.objects().clone();
+    assert!(world.refusal(&format!("--data copy {ARCHIVE}")).contains("--moved`"));
+    assert!(*world.store.objects() == objects);
+
+    // A copy of the promoted directory has not been promoted itself.
+    world.out("promote copy --moved", "");
+    world.shell("cp -a copy second");
+    world.refusal(&format!("--data second {ARCHIVE}"));
+    let copy = world.serve(&format!("--data copy {ARCHIVE}"));
+    produce(&world, &copy, "continued");
+    let is_archived = |bytes: &bytes::Bytes| bytes.windows(9).any(|window| window == b"continued");
+    wait_until("the archive has the record", || world.store.objects().values().any(is_archived));
+    assert_eq!(records(&world, &copy), "archived\ncontinued\n");
+}
