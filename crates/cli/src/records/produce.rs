@@ -284,8 +284,11 @@ impl Produce {
         Ok(out.flush()?)
     }
 
-    /// Whether this is an empty line between lines of JSON, and no tombstone.
-    fn is_blank_line(&self, line: &[u8]) -> bool {
+    /// Whether this is an empty line that cannot be a record, because records need a key or are JSON.
+    fn is_blank_line(&self, line: &Bytes) -> bool {
+        if self.requires_key {
+            return line.trim_ascii().is_empty() && self.split_key(line.clone()).key.is_none();
+        }
         let is_tombstone = self.tombstones && line.is_empty();
         self.schemas.has_value_schema()
             && self.input == InputForm::Text

@@ -223,7 +223,7 @@ fn filters_find_characters_that_json_escapes() {
 #[test]
 fn parse_key_stops_at_a_line_without_the_separator() {
     let broker = TestBroker::new();
-    let ended = broker.run("produce t --property parse.key=true", "a\t1\nb 2\nc\t3\n");
-    assert!(ended.status == 1 && ended.err.contains("line 2: it has no key.separator"), "{ended:?}");
+    let ended = broker.run("produce t --property parse.key=true", "a\t1\n\n \nb 2\nc\t3\n");
+    assert!(ended.status == 1 && ended.err.contains("line 4: it has no key.separator"), "{ended:?}");
     assert_eq!(broker.out("consume t -e -f %k=%s", ""), "a=1");
 }
