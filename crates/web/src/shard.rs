@@ -7,6 +7,7 @@ pub(crate) mod abort;
 pub(crate) mod blocking;
 pub(crate) mod config;
 pub(crate) mod figures;
+mod group_ranking;
 pub(crate) mod groups;
 pub(crate) mod lag;
 pub(crate) mod lag_age;

@@ -115,11 +115,11 @@ fn labels<'a>(figures: &'a ShardFigures, one: &PartitionFigures) -> Labels<'a> {
 }
 
 fn write_groups(figures: &ShardFigures, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
-    let count = |state| figures.groups.iter().filter(|group| group.state == state).count();
-    let states = GROUP_STATES.map(|state| (vec![("state", state.name().into())], count(state)));
+    let counts = GROUP_STATES.into_iter().zip(figures.groups_by_state);
+    let states = counts.map(|(state, count)| (vec![("state", state.name().into())], count));
     encoder.gauges("ottla_groups", "Number of groups in each state", states)?;
     let members =
-        figures.groups.iter().map(|group| (vec![("consumergroup", (&group.id).into())], group.members));
+        figures.groups.iter().map(|group| (vec![("consumergroup", (&*group.id).into())], group.members));
     encoder.gauges("kafka_consumergroup_members", "Number of members in a group", members)?;
     write_offsets(figures, encoder)?;
     write_sums(figures, encoder)

@@ -1,5 +1,6 @@
 //! The figures of topics, groups and transactions. They are read in pieces, between which clients are served.
 
+use super::group_ranking::{self, RankedGroup};
 use super::lag::{self, TopicLag};
 use super::lag_age::{AGE_READ_TIME, MAX_AGE_READS, OldestUnread};
 use super::lag_largest::Largest;
@@ -11,6 +12,7 @@ use ottla_core::registry::RegistryCounts;
 use ottla_core::{Shard, StateBytes};
 use ottla_types::Millis;
 use std::sync::Arc;
+use std::vec;
 
 /// How many topics, partitions, groups and offsets are read in one piece.
 const ITEMS_PER_PIECE: usize = 4000;
@@ -32,6 +34,8 @@ pub(crate) struct ShardFigures {
     pub(crate) topics: Vec<TopicFigures>,
     pub(crate) partitions: Vec<PartitionFigures>,
     pub(crate) groups: Vec<GroupFigures>,
+    /// The number of groups in each of [`GROUP_STATES`], including those without a series.
+    pub(crate) groups_by_state: [usize; GROUP_STATES.len()],
     pub(crate) offsets: Vec<OffsetFigures>,
     pub(crate) transactional_ids: usize,
     pub(crate) open_transactions: usize,
@@ -42,8 +46,8 @@ pub(crate) struct ShardFigures {
     pub(crate) now_ms: i64,
     /// The lag of each group in each of its topics, excluding share groups.
     pub(crate) sums: Vec<(Arc<str>, TopicLag)>,
-    oldest_left_out: Largest<OffsetFigures>,
-    uncommitted_left_out: Largest<(Arc<str>, TopicLag)>,
+    worst_with_members: WorstLags,
+    worst_without_members: WorstLags,
     pub(crate) producers: usize,
     pub(crate) state_bytes: StateBytes,
     pub(crate) state_limit_bytes: usize,
@@ -57,6 +61,13 @@ pub(crate) struct ShardFigures {
     max_series: usize,
     /// Topics, partitions, groups and offsets beyond that.
     pub(crate) left_out: usize,
+}
+
+/// The lags that get a series although they are beyond the limit.
+#[derive(Debug, Default)]
+struct WorstLags {
+    oldest: Largest<OffsetFigures>,
+    uncommitted: Largest<(Arc<str>, TopicLag)>,
 }
 
 #[derive(Debug)]
@@ -78,8 +89,7 @@ pub(crate) struct PartitionFigures {
 
 #[derive(Debug)]
 pub(crate) struct GroupFigures {
-    pub(crate) id: String,
-    pub(crate) state: GroupState,
+    pub(crate) id: Arc<str>,
     pub(crate) members: usize,
 }
 
@@ -99,15 +109,24 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError>
     // Metrics are needed most when the disk is slow, so do not wait for it.
     let host = broker.host();
     let mut figures = host.peek(|shard, now, _| ShardFigures::totals(shard, now)).await?;
-    let parts = [ShardFigures::add_topics, ShardFigures::add_groups];
+    let mut cursor = Some(String::new());
+    while let Some(first) = cursor {
+        (cursor, figures) =
+            host.peek(move |shard, _, _| (figures.add_topics(shard, &first), figures)).await?;
+        tokio::task::yield_now().await;
+    }
     // The node's own traffic needs the names of topics, but no groups.
-    for add in parts.into_iter().take(if broker.omits_cluster_metrics() { 1 } else { 2 }) {
-        let mut cursor = Some(String::new());
-        while let Some(first) = cursor {
-            (cursor, figures) =
-                host.peek(move |shard, _, _| (add(&mut figures, shard, &first), figures)).await?;
-            tokio::task::yield_now().await;
-        }
+    let groups = if broker.omits_cluster_metrics() { Vec::new() } else { ranked_groups(broker).await? };
+    figures.groups_by_state =
+        GROUP_STATES.map(|state| groups.iter().filter(|group| group.state == state).count());
+    let mut groups = groups.into_iter();
+    while groups.len() > 0 {
+        let piece = host.peek(move |shard, _, _| {
+            figures.add_groups(shard, &mut groups);
+            (groups, figures)
+        });
+        (groups, figures) = piece.await?;
+        tokio::task::yield_now().await;
     }
     figures.add_worst_lags();
     if figures.left_out > 0 {
@@ -132,6 +151,20 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError>
     // If the disk is slow, the remaining values stay estimates.
     let _ = tokio::time::timeout(AGE_READ_TIME, refine).await;
     Ok(figures)
+}
+
+async fn ranked_groups(broker: &Context) -> Result<Vec<RankedGroup>, HostError> {
+    let mut groups = Vec::new();
+    let mut cursor = Some(String::new());
+    while let Some(first) = cursor {
+        let piece = broker.host().peek(move |shard, now, _| {
+            (group_ranking::add_piece(&mut groups, shard, now, &first, ITEMS_PER_PIECE), groups)
+        });
+        (cursor, groups) = piece.await?;
+        tokio::task::yield_now().await;
+    }
+    group_ranking::sort(&mut groups);
+    Ok(groups)
 }
 
 impl ShardFigures {
@@ -194,47 +227,44 @@ impl ShardFigures {
         None
     }
 
-    /// As [`ShardFigures::add_topics`], for groups.
-    fn add_groups(&mut self, shard: &Shard, first: &str) -> Option<String> {
+    /// Adds one piece of the remaining groups.
+    fn add_groups(&mut self, shard: &Shard, groups: &mut vec::IntoIter<RankedGroup>) {
         let mut seen = 0;
-        for listing in shard.groups().list_from(first) {
-            if seen >= ITEMS_PER_PIECE {
-                return Some(listing.group_id.to_owned());
-            }
-            seen += 1 + listing.members + self.add_lags(shard, listing.group_id);
-            if self.groups.len() >= self.max_series {
+        while seen < ITEMS_PER_PIECE
+            && let Some(group) = groups.next()
+        {
+            seen += 1 + group.members + self.add_lags(shard, &group);
+            if self.groups.len() < self.max_series {
+                self.groups.push(GroupFigures { id: group.id, members: group.members });
+            } else {
                 self.left_out += 1;
-                continue;
             }
-            self.groups.push(GroupFigures {
-                id: listing.group_id.to_owned(),
-                state: listing.state,
-                members: listing.members,
-            });
         }
-        None
     }
 
     /// Adds the offsets of a group. Its sums cover the partitions without a series too. Returns the number of its
     /// partitions.
-    fn add_lags(&mut self, shard: &Shard, group_id: &str) -> usize {
-        let lags = lag::of_group(shard, group_id);
-        let group = Arc::<str>::from(group_id);
-        let is_share = shard.groups().share(group_id).is_some();
+    fn add_lags(&mut self, shard: &Shard, ranked: &RankedGroup) -> usize {
+        let group = &ranked.id;
+        let lags = lag::of_group(shard, group);
+        let is_share = shard.groups().share(group).is_some();
+        // Abandoned groups have the oldest lags, so they must not compete with running ones.
+        let worst =
+            if ranked.members > 0 { &mut self.worst_with_members } else { &mut self.worst_without_members };
         for sum in lag::by_topic(&lags).into_iter().filter(|_| !is_share) {
             if self.sums.len() < self.max_series {
-                self.sums.push((Arc::clone(&group), sum));
+                self.sums.push((Arc::clone(group), sum));
                 continue;
             }
             self.left_out += 1;
             if sum.uncommitted > 0 {
-                self.uncommitted_left_out.offer(sum.uncommitted, (Arc::clone(&group), sum));
+                worst.uncommitted.offer(sum.uncommitted, (Arc::clone(group), sum));
             }
         }
         for one in &lags {
             let Some(offset) = one.offset else { continue };
             let figures = OffsetFigures {
-                group: Arc::clone(&group),
+                group: Arc::clone(group),
                 is_share,
                 topic: one.topic.to_owned(),
                 partition: one.at.partition,
@@ -248,7 +278,7 @@ impl ShardFigures {
             }
             self.left_out += 1;
             if let Some(oldest) = figures.oldest_unread {
-                self.oldest_left_out.offer(self.now_ms.saturating_sub(oldest.timestamp_ms), figures);
+                worst.oldest.offer(self.now_ms.saturating_sub(oldest.timestamp_ms), figures);
             }
         }
         lags.len()
@@ -256,11 +286,13 @@ impl ShardFigures {
 
     /// Gives series to the worst lags beyond the limit, so that an alert on lag misses no group.
     fn add_worst_lags(&mut self) {
-        let offsets = self.oldest_left_out.take();
-        let sums = self.uncommitted_left_out.take();
-        self.left_out -= offsets.len() + sums.len();
-        self.offsets.extend(offsets);
-        self.sums.extend(sums);
+        for worst in [&mut self.worst_with_members, &mut self.worst_without_members] {
+            let offsets = worst.oldest.take();
+            let sums = worst.uncommitted.take();
+            self.left_out -= offsets.len() + sums.len();
+            self.offsets.extend(offsets);
+            self.sums.extend(sums);
+        }
     }
 }
 

@@ -95,6 +95,23 @@ async fn the_worst_lags_have_series_beyond_the_limit() {
 }
 
 #[tokio::test]
+async fn abandoned_groups_do_not_push_a_running_one_out_of_the_metrics() {
+    let world = World::with(&[("ottla.metrics.series.max", "10")], false).await;
+    world.create("letters", 1).await;
+    let now = jiff::Timestamp::now().as_millisecond();
+    world.append(0, [now - 86_400_000], "old").await;
+    world.append(0, [now - 3_600_000], "new").await;
+    for number in 0..520 {
+        world.commit(&format!("anonymous.{number}"), 0, 0).await;
+    }
+    world.commit("g", 0, 1).await;
+    join(&world, "g").await;
+    assert_eq!((world.metric(SECONDS).await / 3600.0).round(), 1.0);
+    assert_eq!(world.metric(r#"kafka_consumergroup_members{consumergroup="g"}"#).await, 1.0);
+    assert_eq!(world.metric(r#"ottla_groups{state="Empty"}"#).await, 520.0);
+}
+
+#[tokio::test]
 async fn charts_follow_rates_and_lag() {
     let world = World::new().await;
     world.create("letters", 1).await;
