@@ -394,7 +394,7 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     fixed(
         "ottla.metrics.leader.only",
         Kind::Boolean,
-        "false",
+        "true",
         "whether only the leader reports topic, group and transaction metrics, so that sums across nodes are correct",
     ),
     fixed(

@@ -63,3 +63,20 @@ fn the_address_of_the_metrics_stays_open_while_a_replica_takes_over() {
     });
     assert!(has_taken_over);
 }
+
+#[test]
+fn only_one_node_reports_the_lag_of_a_group() {
+    let world = World::new();
+    let nodes = [(); 2].map(|()| {
+        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        (world.serve(&format!("--bucket s3://events/s --metrics {address}")), address)
+    });
+    let replica = &nodes[1].0.address;
+    world.out(&format!("produce orders -b {replica}"), "record\n");
+    world.out(&format!("group reset billing --create --topic orders --to earliest -b {replica}"), "");
+    world.out(&format!("group describe billing -b {replica}"), "");
+    let has_lag = |address| {
+        get(TcpStream::connect(address).unwrap(), "/metrics").unwrap().contains("kafka_consumergroup_lag{")
+    };
+    assert_eq!(nodes.each_ref().map(|(_, address)| has_lag(*address)), [true, false]);
+}

@@ -40,8 +40,8 @@ pub(super) fn agrees_on_one_node_and_three(program: &Program, name: &str) -> Res
     let expected = observe(Deployment::one_folder(program, &format!("{name}-single"))?, &timestamp, 1)?;
     for (is_leader_only, exporters) in [(false, 3), (true, 1)] {
         let mut deployment = Deployment::three_nodes(program, &format!("{name}-{exporters}"))?;
-        for node in &mut deployment.cluster.nodes {
-            node.set([("ottla.metrics.leader.only", is_leader_only)]);
+        for node in deployment.cluster.nodes.iter_mut().filter(|_| !is_leader_only) {
+            node.set([("ottla.metrics.leader.only", false)]);
         }
         for (panel, found) in observe(deployment, &timestamp, exporters)? {
             let expected = &expected[&panel];
