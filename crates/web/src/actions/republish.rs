@@ -17,6 +17,7 @@ use crate::user::Right;
 use axum::http::StatusCode;
 use copy::RecordCopy;
 use jiff::Timestamp;
+use ottla_admin::dead_letter::Origin;
 use ottla_admin::redriven::group_of;
 use ottla_types::acl::Operation;
 use ottla_wire::batch::BatchBuilder;
@@ -38,6 +39,9 @@ pub(super) struct Selection {
     records: Places,
     /// None sends dead letters back to their origins.
     to: Option<String>,
+    /// Whether `to` is the origin of a selected dead letter.
+    #[serde(default)]
+    names_origin: bool,
     #[serde(default)]
     skips_repeats: bool,
 }
@@ -77,11 +81,17 @@ pub(super) async fn propose(
         id: find(request, &topic).await?.id,
         records: places::selected(request).await?,
         to: Some(form.text("to")?.trim().to_owned()).filter(|name| !name.is_empty()),
+        names_origin: false,
         skips_repeats: form.text("again").is_err(),
         topic,
     };
+    if selection.to.is_some() {
+        let records = copy::read(&request.app, &selection.topic, &selection.records, MAX_TOTAL_BYTES).await?;
+        selection.names_origin =
+            records.values().any(|record| selection.origin_to_return_to(record).is_some());
+    }
     let mut remarks = Vec::new();
-    if selection.to.is_none() && selection.skips_repeats {
+    if selection.is_redrive() && selection.skips_repeats {
         match repeats::remove(request, &selection.topic, &mut selection.records).await? {
             Some(repeats) if selection.records.is_empty() => return Err(repeats::refusal(&repeats)),
             repeats => remarks.extend(repeats.map(|repeats| format!("{repeats}, which will be skipped"))),
@@ -91,7 +101,7 @@ pub(super) async fn propose(
     if selection.records.len() > SHOWN_RECORDS {
         remarks.push(format!("the first {SHOWN_RECORDS} are shown"));
     }
-    if selection.to.is_none() && !repeats::may_remember(request, &selection.topic) {
+    if selection.is_redrive() && !repeats::may_remember(request, &selection.topic) {
         let group = group_of(&selection.topic);
         remarks.push(format!("without READ permission on the group {group}, a repeat cannot be noticed"));
     }
@@ -122,12 +132,21 @@ async fn find(request: &PageRequest, topic: &str) -> Result<TopicDetail, HttpErr
 }
 
 impl Selection {
+    fn is_redrive(&self) -> bool {
+        self.to.is_none() || self.names_origin
+    }
+
+    /// The origin of a dead letter, unless the user has chosen another target.
+    fn origin_to_return_to(&self, record: &RecordCopy) -> Option<Origin> {
+        record.origin().filter(|origin| self.to.as_ref().is_none_or(|to| *to == origin.topic))
+    }
+
     /// Sends the records in the order of their offsets. Returns the address of the page that shows them.
     pub(super) async fn republish(&self, request: &PageRequest) -> Result<String, HttpError> {
         let _turn = request.app.republishing.lock().await;
         let mut deliveries = self.plan(request).await?;
         // The same confirmation may be submitted twice.
-        if self.to.is_none()
+        if self.is_redrive()
             && self.skips_repeats
             && let Some(repeats) = repeats::remove(request, &self.topic, &mut self.records.clone()).await?
         {
@@ -137,7 +156,7 @@ impl Selection {
         let mut unsent = &deliveries[..];
         let mut result = deliver(request, &mut unsent).await;
         let sent = &deliveries[..deliveries.len() - unsent.len()];
-        if self.to.is_none() && repeats::may_remember(request, &self.topic) {
+        if self.is_redrive() && repeats::may_remember(request, &self.topic) {
             let places = sent.iter().map(|one| one.source).collect();
             result = result.and(repeats::remember(request, &self.topic, places).await);
         }
@@ -173,9 +192,9 @@ impl Selection {
                 ))
             };
             let record = found.remove(source).ok_or_else(missing)?;
-            let (topic, own_partition, record) = match (&self.to, record.origin()) {
-                (Some(to), _) => (to.clone(), (*to == self.topic).then_some(partition), record),
-                (None, Some(origin)) => (
+            let (topic, own_partition, record) = match (&self.to, self.origin_to_return_to(&record)) {
+                (Some(to), None) => (to.clone(), (*to == self.topic).then_some(partition), record),
+                (_, Some(origin)) => (
                     origin.topic.clone(),
                     origin.partition,
                     dead_letter::recover(request, &origin, record, &place).await?,

@@ -220,6 +220,26 @@ async fn a_redrive_takes_all_matches_and_notices_a_repeat() {
 }
 
 #[tokio::test]
+async fn typing_the_origin_as_the_target_is_a_redrive_too() {
+    let world = World::new().await;
+    world.create("letters", 1).await;
+    world.create("orders", 2).await;
+    let other_partition = 1 - ottla_client::partition_of(b"k", 2);
+    let headers = [
+        ("kafka_dlt-original-topic", &b"orders"[..]),
+        ("kafka_dlt-original-partition", &other_partition.to_be_bytes()),
+    ];
+    send(&world, vec![with_headers(record("k", "v"), &headers)]).await;
+    let all = "republish?topic=letters&all=true";
+    act(&world, all, &[("to", "orders")]).await;
+    for to in ["orders", ""] {
+        assert_eq!(review(&world, all, &[("to", to)]).await.status, StatusCode::CONFLICT, "{to}");
+    }
+    let [sent] = &stored(&world, "orders").await[..] else { panic!("one record was sent") };
+    assert_eq!((sent.partition, sent.headers.len()), (other_partition, 0));
+}
+
+#[tokio::test]
 async fn no_form_drops_a_value_that_was_typed() {
     let world = World::new().await;
     world.create("letters", 1).await;
