@@ -18,6 +18,9 @@ pub const MECHANISMS: [Mechanism; 2] = [Mechanism::Sha256, Mechanism::Sha512];
 pub const ITERATIONS: RangeInclusive<u32> = 4096..=16_384;
 /// Rounds of hashing for a new credential, unless the operator chooses.
 pub const DEFAULT_ITERATIONS: u32 = 8192;
+/// Why the commands and the console do not delete the user who is logged in.
+pub const OWN_DELETION: &str =
+    "you cannot delete your own user, because it may be the last administrator; log in as another one";
 
 fn wire_number(mechanism: Mechanism) -> i8 {
     match mechanism {

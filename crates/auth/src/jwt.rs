@@ -6,9 +6,11 @@
 mod claims;
 mod json;
 mod keys;
+mod required_claim;
 
 pub use claims::{Accepted, TokenRules};
-pub use keys::{KeySet, KeySetError};
+pub use keys::{KeyFingerprint, KeySet, KeySetError};
+pub use required_claim::RequiredClaim;
 
 use base64::Engine;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -83,10 +85,16 @@ pub fn verify(token: &str, keys: &KeySet, rules: &TokenRules, now: f64) -> Resul
     if fitting.peek().is_none() {
         return Err(JwtError::NoKey(algorithm.name()));
     }
-    if !fitting.any(|key| key.verifies(algorithm, parts.signed.as_bytes(), &parts.signature)) {
-        return Err(JwtError::Signature);
-    }
-    claims::judge(&parts.claims, rules, now)
+    let signer = fitting.find(|key| key.verifies(algorithm, parts.signed.as_bytes(), &parts.signature));
+    let signer = Some(signer.ok_or(JwtError::Signature)?.fingerprint);
+    Ok(Accepted { signer, ..claims::judge(&parts.claims, rules, now)? })
+}
+
+/// Whether a token names a key that the set lacks, so that a newer set could change the verdict.
+pub fn names_unknown_key(token: &str, keys: &KeySet) -> bool {
+    let Ok(parts) = Parts::of(token) else { return false };
+    let id = parts.header.get("kid").and_then(Json::text);
+    id.is_some() && keys.with_id(id).next().is_none()
 }
 
 /// Judges a token without a signature at this time, in seconds since the Unix epoch (S-152). Anyone can make such

@@ -6,7 +6,7 @@ mod subject_rights;
 mod tls;
 mod user;
 
-pub use logins::{Channel, ConsoleLogin, ConsoleLogins, Credentials};
+pub use logins::{Channel, ConsoleLogin, ConsoleLogins, Credentials, LoginRefusal};
 pub use settings::ConsoleSettings;
 pub use subject_rights::SubjectRight;
 pub use tls::ConsoleTls;

@@ -7,6 +7,7 @@ mod nodes;
 pub(crate) mod outboxes;
 mod registry;
 mod request;
+mod revocation;
 mod status;
 mod topic_ids;
 

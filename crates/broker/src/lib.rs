@@ -28,7 +28,8 @@ mod work;
 pub use api::{LocalRequestError, answer_locally, served_versions};
 pub use cluster::{Membership, NodeOptions, WitnessMemory, shared_settings};
 pub use console_login::{
-    Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, LocalUser, SubjectRight,
+    Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, LocalUser, LoginRefusal,
+    SubjectRight,
 };
 pub use context::faults::{Fault, FaultAction, Faults};
 pub use context::findings::Diagnosis;

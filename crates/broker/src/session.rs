@@ -20,6 +20,7 @@ use crate::peers::window::ProduceWindow;
 use crate::quota::Client;
 use crate::security::audit;
 use crate::security::caller::Caller;
+use crate::security::crypto::ClientCertificate;
 use crate::security::listeners::{AdvertisedAddress, Listener};
 use crate::security::login::{Login, SaslMechanism};
 use ottla_core::transactions::ConnectionId;
@@ -52,6 +53,7 @@ pub(crate) struct Session {
     pub(crate) client_id: Text,
     /// The login of a connection that authenticates with SASL.
     login: Option<Arc<Login>>,
+    certificate: Option<Arc<ClientCertificate>>,
     /// From the first ApiVersions request that names it.
     library: Arc<OnceLock<ClientLibrary>>,
     /// Set when the connection opens its first share session.
@@ -105,6 +107,7 @@ impl Session {
             share_connection: Arc::default(),
             backlog: Arc::default(),
             login: None,
+            certificate: None,
             upstream: Arc::default(),
             origin: None,
             produces: Arc::default(),
@@ -133,6 +136,7 @@ impl Session {
             caller: self.caller.clone(),
             client_id: self.client_id.clone(),
             login: self.login.clone(),
+            certificate: self.certificate.clone(),
             library: Arc::clone(&self.library),
             redirects: Arc::clone(&self.redirects),
             informed_at: Arc::clone(&self.informed_at),
@@ -260,6 +264,19 @@ impl Session {
     /// The login of a connection that authenticates with SASL.
     pub(crate) fn login(&self) -> Option<&Arc<Login>> {
         self.login.as_ref()
+    }
+
+    /// The certificate that the client presented to this node.
+    pub(crate) fn certificate(&self) -> Option<&ClientCertificate> {
+        self.certificate.as_deref()
+    }
+
+    /// Keeps the client's certificate, and takes the principal from it if it names one.
+    pub(crate) fn set_certificate(&mut self, certificate: Arc<ClientCertificate>) {
+        if let Some(name) = certificate.name() {
+            self.set_principal(&format!("User:{name}"));
+        }
+        self.certificate = Some(certificate);
     }
 
     /// Held by a Produce from its beginning until it is submitted or queued, so that later ones cannot pass it.

@@ -56,13 +56,14 @@ impl Broker {
     /// # Errors
     /// The configuration is invalid, the address is in use, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
-        let sockets = Sockets::bind(config)?;
-        let http = HttpSockets::bind(config)?;
+        let sockets = Sockets::bind(config, &[])?;
+        let http = HttpSockets::bind(config, &sockets)?;
+        let listeners = sockets.listeners();
         // While a node replays the log of a cluster, it refuses Kafka clients, so that they try the next node at once.
         let sockets = Some(sockets).filter(|_| !config.is_cluster());
         let environment = Environment::default();
         let _standby = stand_by(config, &http, &environment.health)?;
-        let start = RoleStart::new(config, start_host(config, &environment)?, sockets, http)?;
+        let start = RoleStart::new(config, start_host(config, &environment)?, sockets, http, &listeners)?;
         Broker::serve(config.clone(), environment, Faults::default(), start)
     }
 

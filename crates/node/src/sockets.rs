@@ -21,10 +21,10 @@ pub(crate) struct Sockets {
 }
 
 impl Sockets {
-    /// Binds all sockets except the HTTP ones.
-    pub(crate) fn bind(config: &Config) -> Result<Sockets, StartError> {
+    /// Binds all sockets except the HTTP ones. `previous` has the listeners of the node's previous role.
+    pub(crate) fn bind(config: &Config, previous: &[ServedListener]) -> Result<Sockets, StartError> {
         let settings = config.settings()?;
-        let kafka = bind_listeners(config, &settings)?;
+        let kafka = bind_listeners(config, &settings, previous)?;
         let listeners: Vec<_> = kafka.iter().map(|(_, served)| served.clone()).collect();
         ConsoleSettings::check(&settings, &listeners).map_err(refused)?;
         let first = kafka.first().filter(|_| config.is_cluster());
@@ -32,6 +32,11 @@ impl Sockets {
         kafka.iter().try_for_each(|(socket, _)| set_backlog(socket, &settings))?;
         internal.iter().try_for_each(|(socket, _)| set_backlog(socket, &settings))?;
         Ok(Sockets { kafka, http: HttpSockets::default(), internal })
+    }
+
+    /// The listeners without their sockets.
+    pub(crate) fn listeners(&self) -> Vec<ServedListener> {
+        self.kafka.iter().map(|(_, served)| served.clone()).collect()
     }
 }
 
@@ -125,6 +130,7 @@ fn configured_listeners(config: &Config, settings: &Settings) -> Result<Vec<List
 fn bind_listeners(
     config: &Config,
     settings: &Settings,
+    previous: &[ServedListener],
 ) -> Result<Vec<(TcpListener, ServedListener)>, StartError> {
     let configured = configured_listeners(config, settings)?;
     let mut listeners = Vec::with_capacity(configured.len());
@@ -132,7 +138,7 @@ fn bind_listeners(
         let socket = listen(&listener.bind)?;
         let bound = socket.local_addr();
         let bound = bound.map_err(|source| StartError::System { what: "the local address", source })?;
-        let served = listener.serve(settings, bound).map_err(refused)?;
+        let served = listener.serve_after(settings, bound, previous).map_err(refused)?;
         listeners.push((socket, served));
     }
     Ok(listeners)
@@ -176,7 +182,7 @@ mod tests {
         let listen = listen.to_owned();
         let advertise = advertise.map(str::to_owned);
         let config = Config { listen, advertise, ..Config::default() };
-        let listeners = bind_listeners(&config, &config.settings().unwrap()).unwrap();
+        let listeners = bind_listeners(&config, &config.settings().unwrap(), &[]).unwrap();
         let (socket, served) = &listeners[0];
         let port = socket.local_addr().unwrap().port();
         let AdvertisedAddress { host, port: told } = served.advertised().clone();

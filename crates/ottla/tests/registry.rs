@@ -231,3 +231,16 @@ fn a_body_that_stalls_gives_its_memory_to_the_next() {
     assert_eq!(Connection::open(&url).call(REGISTER, &(" ".repeat(1 << 20) + SCHEMA))["id"], 1);
     assert_eq!(stalled.receive().1["error_code"], 408);
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_port_that_the_image_implies_is_on_loopback_if_the_listeners_are() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+    command.args(["serve", "--memory", "--listen", "127.0.0.1:0", "--http", "off", "--log", "error"]);
+    let process = BrokerProcess::start(command.env("OTTLA_REGISTRY_IF_FREE", "0.0.0.0:0"));
+    let url = process.address_after("registry at ");
+    let port: u16 = url.rsplit_once(':').unwrap().1.parse().unwrap();
+    // A socket on all addresses would have this one too.
+    TcpListener::bind(("127.0.0.2", port)).unwrap();
+    assert_eq!(Connection::open(&url).call(REGISTER, SCHEMA)["id"], 1);
+}

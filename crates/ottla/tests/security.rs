@@ -18,6 +18,7 @@ mod page;
 mod plain_users;
 mod quotas;
 mod registry;
+mod revocation;
 mod sasl;
 mod settings;
 mod tap;

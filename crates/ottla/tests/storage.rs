@@ -15,4 +15,4 @@ mod probe;
 mod protection;
 mod recoveries;
 mod takeover;
-mod world;
+pub(crate) mod world;

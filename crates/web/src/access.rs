@@ -45,7 +45,7 @@ pub(crate) async fn authorize(State(guard): State<RouteGuard>, request: Request,
 
 impl RouteGuard {
     fn is_public(&self) -> bool {
-        self.right == Right::Public || self.right == Right::Metrics && !self.app.has_metrics_address
+        self.right == Right::Public
     }
 
     fn anonymous_user(&self, parts: &Parts) -> User {
@@ -119,7 +119,10 @@ impl RouteGuard {
     fn place_of_login(&self, parts: &Parts) -> Option<String> {
         let authenticator = &self.app.authenticator;
         let user = parts.extensions.get::<User>()?;
-        if user.admission != Admission::NeedsLogin || !user.can_log_in {
+        if user.admission != Admission::NeedsLogin
+            || !user.can_log_in
+            || !self.page_rights.contains_key("/login")
+        {
             return None;
         }
         let path = parts.uri.path_and_query().filter(|_| parts.method == Method::GET);

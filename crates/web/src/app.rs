@@ -35,8 +35,6 @@ pub struct App {
     /// Host names that a request may use besides IP addresses and localhost; lower case.
     pub(crate) names: Vec<String>,
     pub(crate) authenticator: Authenticator,
-    /// Whether another listener serves the metrics too.
-    pub(crate) has_metrics_address: bool,
     /// The secret key of [`App::digest`].
     digest_key: RandomState,
     /// Why the pages refuse changes; none if they accept them.
@@ -80,7 +78,6 @@ impl App {
             address,
             names,
             authenticator,
-            has_metrics_address: false,
             digest_key: RandomState::new(),
         }
     }
@@ -98,12 +95,6 @@ impl App {
     #[must_use]
     pub fn with_units(self, without_unit: fn(&str, &str) -> String) -> App {
         App { without_unit, ..self }
-    }
-
-    /// Pass `true` if metrics have their own address. A secured console then requires a login for its `/metrics`.
-    #[must_use]
-    pub fn with_metrics_address(self, has_metrics_address: bool) -> App {
-        App { has_metrics_address, ..self }
     }
 
     /// On a secured broker, logs the security implications of a console that other machines can reach.

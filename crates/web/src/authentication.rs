@@ -10,6 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ottla_broker::{
     Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Context, Credentials, LocalUser,
+    LoginRefusal,
 };
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -116,11 +117,15 @@ impl Authenticator {
             };
             return Ok(Some(Identity { principal: login.principal().to_owned(), has_cookie: false }));
         }
-        let ids = if channel.is_ok() { cookie::session_ids(headers) } else { Vec::new() };
-        if let Some(login) = ids.into_iter().find_map(|id| self.find(&self.cookies, id)) {
+        let channel = channel.ok();
+        let mut logins =
+            cookie::session_ids(headers).into_iter().filter_map(|id| self.find(&self.cookies, id));
+        if let Some(login) = channel.and_then(|channel| logins.find(|login| login.counts_on(channel))) {
             return Ok(Some(Identity { principal: login.principal().to_owned(), has_cookie: true }));
         }
-        let name = peer.certificate_name.as_ref();
+        let is_local = channel.is_some_and(|channel| channel.is_local);
+        let name =
+            peer.certificate_name.as_ref().filter(|_| is_local || !self.settings.has_local_certificates());
         Ok(name.map(|name| Identity { principal: format!("User:{name}"), has_cookie: false }))
     }
 
@@ -158,9 +163,23 @@ impl Authenticator {
         credentials: Credentials,
         channel: Channel,
     ) -> Result<Arc<ConsoleLogin>, HttpError> {
-        let why = "the login failed: incorrect user name, password or token";
-        let login = self.logins.log_in(client, credentials, channel).await;
-        login.map(Arc::new).ok_or_else(|| HttpError::new(StatusCode::UNAUTHORIZED, why))
+        let (status, why) = match self.logins.log_in(client, credentials, channel).await {
+            Ok(login) => return Ok(Arc::new(login)),
+            Err(LoginRefusal::Invalid) => {
+                (StatusCode::UNAUTHORIZED, "the login failed: incorrect user name, password or token")
+            }
+            Err(LoginRefusal::NotLocal) => (
+                StatusCode::UNAUTHORIZED,
+                "the users of a loopback listener can log in only from the broker's machine, without a proxy and \
+                 without ottla.http.allow.cleartext.login; to admit them from anywhere, name the listener in \
+                 ottla.http.login.listeners",
+            ),
+            Err(LoginRefusal::NoKeys) => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the broker cannot get the token signing keys from the identity provider; try again later",
+            ),
+        };
+        Err(HttpError::new(status, why))
     }
 }
 

@@ -59,10 +59,19 @@ fn check_host(
     headers: &HeaderMap,
     path: &str,
 ) -> Result<(), HttpError> {
-    if !address.ip().is_loopback() && PROGRAM_PATHS.contains(&path) {
+    if !address.ip().is_loopback() && PROGRAM_PATHS.contains(&path) && !is_from_browser(headers) {
         return Ok(());
     }
     check_host_name(app, headers)
+}
+
+/// A page that reads from its own origin without TLS sends only the name of the browser's engine.
+pub(crate) fn is_from_browser(headers: &HeaderMap) -> bool {
+    let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default();
+    headers.contains_key(header::ORIGIN)
+        || headers.contains_key("sec-fetch-site")
+        || agent.contains("AppleWebKit/")
+        || agent.contains("Gecko/")
 }
 
 /// Refuses a host name that another site may own.

@@ -17,6 +17,9 @@ use ottla_types::acl::Operation::{Alter, AlterConfigs, Delete, Describe, Describ
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+/// The metrics name every topic and group.
+const METRICS_RIGHT: Right = Right::Cluster(Describe);
+
 /// All routes: the pages behind the guard, and the registry. They are built when the first connection arrives, so that
 /// the broker starts fast.
 pub fn routes(app: Arc<App>) -> Router {
@@ -29,7 +32,8 @@ pub fn routes(app: Arc<App>) -> Router {
 /// The routes of the address that serves only metrics and health.
 pub(crate) fn monitoring_routes(app: &Arc<App>, address: SocketAddr) -> Router {
     let mut table = RouteTable::default();
-    for_programs(&mut table, Right::Public);
+    let needs_login = app.authenticator.settings.metrics_need_login;
+    for_programs(&mut table, if needs_login { METRICS_RIGHT } else { Right::Public });
     router(table, guard::Listener { app: Arc::clone(app), address })
 }
 
@@ -50,7 +54,7 @@ pub fn all_routes() -> Vec<Route> {
 
 fn table() -> RouteTable {
     let mut table = RouteTable::default();
-    for_programs(&mut table, Right::Metrics);
+    for_programs(&mut table, METRICS_RIGHT);
     without_state(&mut table);
     broker_pages(&mut table);
     changes(&mut table);

@@ -13,7 +13,6 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use ottla_broker::{ConsoleTls, PeerStream};
 use rustix::process::{Resource, getrlimit};
-use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -52,7 +51,7 @@ impl Web {
     /// # Errors
     /// A listener has no address.
     pub fn start(console: Option<TcpListener>, metrics: Option<TcpListener>, app: App) -> io::Result<Web> {
-        let app = Arc::new(app.with_metrics_address(metrics.is_some()));
+        let app = Arc::new(app);
         let tls = app.authenticator.tls.clone();
         let mut tasks = JoinSet::new();
         let draining = Draining::default();
@@ -173,12 +172,13 @@ async fn serve(
     draining: Draining,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let (stream, peer): (PeerStream, Peer) = match tls {
+    let (stream, peer, certificate): (PeerStream, _, _) = match tls {
         Some(tls) if begins_with_tls(&stream).await? => {
-            let (stream, certificate_name) = tls.accept(stream).await?;
-            (stream, Peer { address, has_tls: true, certificate_name })
+            let (stream, certificate) = tls.accept(stream).await?;
+            let certificate_name = certificate.as_ref().and_then(|own| own.name()).map(str::to_owned);
+            (stream, Peer { address, has_tls: true, certificate_name }, certificate)
         }
-        _ => (Box::new(stream), Peer::plain(address)),
+        _ => (Box::new(stream), Peer::plain(address), None),
     };
     let router = TowerToHyperService::new(router);
     let requested = Notify::new();
@@ -187,17 +187,21 @@ async fn serve(
     let service = service_fn(move |mut request: Request<Incoming>| {
         requested.notify_one();
         request.extensions_mut().insert(peer.clone());
-        let called = router.call(request);
+        let is_trusted = tls.zip(certificate.as_ref()).is_none_or(|(tls, own)| tls.trusts(own));
+        let called = is_trusted.then(|| router.call(request));
         let slots = slots.clone();
         async move {
+            // An error closes the connection.
+            let called =
+                called.ok_or_else(|| io::Error::other("the client's certificate is no longer trusted"))?;
             let mut response = tokio::select! {
-                response = called => response?,
+                Ok(response) = called => response,
                 refusal = draining.refusal() => refusal,
             };
             if slots.are_scarce() {
                 response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok::<_, Infallible>(response)
+            Ok::<_, io::Error>(response)
         }
     });
     let connection = http1::Builder::new()

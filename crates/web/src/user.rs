@@ -15,8 +15,6 @@ tokio::task_local! {
 pub enum Right {
     /// Nothing, not even a login.
     Public,
-    /// Nothing. If the metrics have an address of their own, DESCRIBE on the cluster: they name topics and groups.
-    Metrics,
     /// A login. The route shows nothing of the broker's state.
     Login,
     /// A login. The handler leaves out what the user may not describe.
@@ -139,7 +137,6 @@ impl User {
         match right {
             Right::Public | Right::Login | Right::Filtered | Right::InForm => (&[], Resource::Cluster),
             Right::Subject => (&[Operation::Describe], SubjectRight::Read.acl(name).1),
-            Right::Metrics => (&[Operation::Describe], Resource::Cluster),
             Right::Cluster(operation) => (std::slice::from_ref(operation), Resource::Cluster),
             Right::Topic(operations) => (operations, Resource::Topic(name)),
             Right::Group(_, operations) => (operations, Resource::Group(name)),

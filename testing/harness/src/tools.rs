@@ -56,7 +56,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         node.environment.push(("JDK_JAVA_OPTIONS", allowed));
     } else {
         let http = process::local(process::free_port()?);
-        node.flags.push(format!("--http={http}"));
+        node.flags.extend(["--http=off".to_owned(), format!("--metrics={http}")]);
         scenarios.env("TOOLS_METRICS", format!("http://{http}/metrics"));
     }
     node.start()?;

@@ -1,7 +1,7 @@
 //! The claims of a token (S-160).
 
-use super::JwtError;
 use super::json::Json;
+use super::{JwtError, KeyFingerprint, RequiredClaim};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The end of the year 9999. A later `exp` is reduced to it, so that a caller can add the lifetime to any clock.
@@ -20,6 +20,8 @@ pub struct TokenRules {
     pub subject_claim: String,
     /// The claim with the scopes.
     pub scope_claim: String,
+    /// The claim that tells the broker's users from the provider's other clients.
+    pub required_claim: Option<RequiredClaim>,
 }
 
 impl Default for TokenRules {
@@ -30,6 +32,7 @@ impl Default for TokenRules {
             skew: 30.0,
             subject_claim: "sub".to_owned(),
             scope_claim: "scope".to_owned(),
+            required_claim: None,
         }
     }
 }
@@ -41,6 +44,8 @@ pub struct Accepted {
     pub subject: String,
     /// When the token ends, in seconds since the Unix epoch.
     pub expires: f64,
+    /// The key that signed it; none for an unsecured token.
+    pub signer: Option<KeyFingerprint>,
 }
 
 type Claims = BTreeMap<String, Json>;
@@ -68,8 +73,7 @@ pub(super) fn judge(claims: &Claims, rules: &TokenRules, now: f64) -> Result<Acc
     {
         return Err(wrong("aud", "matches none of sasl.oauthbearer.expected.audience"));
     }
-    check_scope(claims, &rules.scope_claim)?;
-    Ok(Accepted { subject: subject(claims, rules)?, expires: expires.min(LATEST_EXPIRY_SECONDS) })
+    accept(claims, rules, expires)
 }
 
 /// The rules of tokens without a signature: no skew, and neither issuer nor audience (S-152).
@@ -81,8 +85,25 @@ pub(super) fn judge_unsecured(claims: &Claims, rules: &TokenRules, now: f64) -> 
     if time(claims, "iat")?.is_some_and(|issued| issued > now || issued >= expires) {
         return Err(wrong("iat", "is in the future, or not before exp"));
     }
+    accept(claims, rules, expires)
+}
+
+/// Applies the rules that hold with and without a signature.
+fn accept(claims: &Claims, rules: &TokenRules, expires: f64) -> Result<Accepted, JwtError> {
     check_scope(claims, &rules.scope_claim)?;
-    Ok(Accepted { subject: subject(claims, rules)?, expires: expires.min(LATEST_EXPIRY_SECONDS) })
+    if let Some(required) = &rules.required_claim
+        && !required.is_met_by(claims, &rules.scope_claim)
+    {
+        return Err(wrong(
+            required.name(),
+            "has none of the values in ottla.sasl.oauthbearer.required.claim",
+        ));
+    }
+    Ok(Accepted {
+        subject: subject(claims, rules)?,
+        expires: expires.min(LATEST_EXPIRY_SECONDS),
+        signer: None,
+    })
 }
 
 fn subject(claims: &Claims, rules: &TokenRules) -> Result<String, JwtError> {

@@ -1,6 +1,7 @@
 //! JSON Web Key Sets (RFC 7517): the public keys of those who sign tokens.
 
 use super::json::Json;
+use aws_lc_rs::digest::{Context, SHA256};
 use aws_lc_rs::signature::{
     self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
 };
@@ -53,11 +54,19 @@ impl KeySet {
         self.keys.is_empty()
     }
 
+    /// Whether the set has this key, under any id.
+    pub fn contains(&self, fingerprint: &KeyFingerprint) -> bool {
+        self.keys.iter().any(|key| key.fingerprint == *fingerprint)
+    }
+
     /// The keys of this id; all without one.
     pub(super) fn with_id<'a>(&'a self, id: Option<&'a str>) -> impl Iterator<Item = &'a Key> {
         self.keys.iter().filter(move |key| id.is_none() || key.id.as_deref() == id)
     }
 }
+
+/// The SHA-256 digest of a public key. Unlike the key's id, it is never reused for another key.
+pub type KeyFingerprint = [u8; 32];
 
 /// A public key.
 #[derive(Clone, Debug)]
@@ -66,6 +75,7 @@ pub(super) struct Key {
     /// The algorithm that the key is for, if it names one.
     algorithm: Option<String>,
     material: Material,
+    pub(super) fingerprint: KeyFingerprint,
 }
 
 #[derive(Clone, Debug)]
@@ -100,12 +110,15 @@ impl Key {
         }
         let material = Material::of(members)?;
         let owned = |name| text(name).map(str::to_owned);
-        Some(Key { id: owned("kid"), algorithm: owned("alg"), material })
+        Some(Key { id: owned("kid"), algorithm: owned("alg"), fingerprint: material.fingerprint(), material })
     }
 
     /// Whether the key may verify signatures of the algorithm.
     pub(super) fn is_for(&self, algorithm: Algorithm) -> bool {
-        let named = self.algorithm.as_deref().is_none_or(|name| name == algorithm.name());
+        let named = self
+            .algorithm
+            .as_deref()
+            .is_none_or(|name| Algorithm::of_name(name).is_some_and(|own| own.name() == algorithm.name()));
         let fits = match (&self.material, algorithm.0.verifier) {
             (Material::Rsa { .. }, Verifier::Rsa(_)) | (Material::Ed25519(_), Verifier::Ed25519) => true,
             (Material::Curve(curve, _), Verifier::Curve(of, _)) => curve == of,
@@ -133,6 +146,20 @@ impl Key {
 }
 
 impl Material {
+    fn fingerprint(&self) -> KeyFingerprint {
+        let mut digest = Context::new(&SHA256);
+        match self {
+            Material::Rsa { modulus, exponent } => {
+                digest.update(modulus);
+                digest.update(exponent);
+            }
+            Material::Curve(_, key) | Material::Ed25519(key) => digest.update(key),
+        }
+        let mut fingerprint = KeyFingerprint::default();
+        fingerprint.copy_from_slice(digest.finish().as_ref());
+        fingerprint
+    }
+
     fn of(members: &BTreeMap<String, Json>) -> Option<Material> {
         let text = |name: &str| members.get(name).and_then(Json::text);
         let bytes = |name: &str| URL_SAFE_NO_PAD.decode(text(name)?.trim_end_matches('=')).ok();
@@ -208,6 +235,8 @@ static ALGORITHMS: [AlgorithmRow; 10] = [
 
 impl Algorithm {
     pub(super) fn of_name(name: &str) -> Option<Algorithm> {
+        // RFC 9864 renames EdDSA after its curve, and Ed25519 is the only such curve that is supported.
+        let name = if name == "Ed25519" { "EdDSA" } else { name };
         ALGORITHMS.iter().find(|row| row.name == name).map(Algorithm)
     }
 

@@ -162,8 +162,8 @@ impl RequestHandler for Dispatch {
             ));
         }
         let mut session = Session::before_login(Arc::clone(&self.listener), info.peer, bounds);
-        if let Some(name) = &info.certificate_name {
-            session.set_principal(&format!("User:{name}"));
+        if let Some(certificate) = &info.certificate {
+            session.set_certificate(Arc::clone(certificate));
         }
         self.context.open_connections.add(session)
     }
@@ -230,7 +230,17 @@ impl RequestHandler for Dispatch {
             memory,
         });
         let dispatch = self.clone();
-        let answer = Box::pin(async move { dispatch.answer_and_charge(begun, repeated).await });
+        // A fetch may wait for as long as the client likes, and must not deliver records after a revocation.
+        let is_fetch = row.is_some_and(|row| [ApiKey::FETCH, ApiKey::SHARE_FETCH].contains(&row.key));
+        let consumer = is_fetch.then(|| Arc::clone(&listed.session));
+        let answer = Box::pin(async move {
+            let reply = dispatch.answer_and_charge(begun, repeated).await;
+            if consumer.is_some_and(|session| dispatch.context.has_revoked(&session)) {
+                dispatch.listener.metrics.expired_connections.add(1);
+                return Reply::Close(Inadmissible::Expired.to_string());
+            }
+            reply
+        });
         if self.context.is_replica() && row.is_some_and(ApiRow::survives_takeover) {
             return Ok(Box::pin(replica::outlast_role(answer)));
         }
@@ -311,10 +321,7 @@ impl Dispatch {
         let (header, body) = frame::read_request_header(&frame).map_err(bad)?;
         let RequestHeader { api_key: key, api_version: version, correlation_id, client_id, .. } = header;
         Session::set_client_id(session, client_id.as_ref());
-        if let Some(login) = session.login()
-            && let Err(why) =
-                login.admit(key, self.context.host.settings().access(), tokio::time::Instant::now())
-        {
+        if let Err(why) = self.check_login(session, key) {
             if why == Inadmissible::Expired {
                 self.listener.metrics.expired_connections.add(1);
             }
@@ -365,6 +372,14 @@ impl Dispatch {
             self.count_bytes(key, bytes);
         }
         begun
+    }
+
+    /// Whether the client's credentials admit a request of this API now.
+    fn check_login(&self, session: &Session, key: ApiKey) -> Result<(), Inadmissible> {
+        if self.context.distrusts(session) {
+            return Err(Inadmissible::Expired);
+        }
+        session.login().map_or(Ok(()), |login| login.admit(key, &*self.context, tokio::time::Instant::now()))
     }
 
     fn count_bytes(&self, key: ApiKey, bytes: u64) {

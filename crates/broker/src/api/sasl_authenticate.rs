@@ -18,6 +18,9 @@ pub(crate) async fn answer(
     request: SaslAuthenticateRequest,
     _version: i16,
 ) -> Outcome<SaslAuthenticateResponse> {
+    if let Err(why) = await_keys(session, &request.auth_bytes).await {
+        return Outcome::Close(why);
+    }
     match judge(ctx, session, &request.auth_bytes) {
         TokenOutcome::Challenge(token) => Outcome::Send(accepted(token)),
         TokenOutcome::Done(token, lifetime) => {
@@ -40,6 +43,9 @@ pub(crate) async fn answer(
 
 /// Answers a token that came without a request header, after version 0 of SaslHandshake (S-104).
 pub(super) async fn answer_raw(ctx: &Context, session: &Session, token: &Bytes) -> Reply {
+    if let Err(why) = await_keys(session, token).await {
+        return Reply::Close(why);
+    }
     match judge(ctx, session, token) {
         TokenOutcome::Challenge(token) | TokenOutcome::Done(token, _) => {
             let mut frame = BytesMut::with_capacity(4 + token.len());
@@ -56,6 +62,11 @@ pub(super) async fn answer_raw(ctx: &Context, session: &Session, token: &Bytes) 
     }
 }
 
+async fn await_keys(session: &Session, token: &[u8]) -> Result<(), String> {
+    let Some(login) = session.login() else { return Ok(()) };
+    login.await_keys(token).await
+}
+
 fn judge(ctx: &Context, session: &Session, token: &[u8]) -> TokenOutcome {
     let Some(login) = session.login() else { return TokenOutcome::Illegal };
     let mut random = [0; 16];
@@ -67,7 +78,7 @@ fn judge(ctx: &Context, session: &Session, token: &[u8]) -> TokenOutcome {
     });
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let context = TokenContext {
-        access: ctx.host.settings().access(),
+        accounts: ctx,
         nonce: &nonce,
         decoy_secret: &[&ctx.reader.log_id().to_le_bytes(), ctx.cluster_id.as_bytes()].concat(),
         wall_seconds: wall.as_secs_f64(),

@@ -43,8 +43,7 @@ async fn answer(dispatch: &Dispatch, frame: &[u8]) -> Option<Reply> {
 }
 
 async fn ask_within(dispatch: &Dispatch, frame: &[u8], patience: Duration) -> Option<Reply> {
-    let info =
-        ConnectionInfo { number: 1, peer: SocketAddr::from(([127, 0, 0, 1], 1)), certificate_name: None };
+    let info = ConnectionInfo { number: 1, peer: SocketAddr::from(([127, 0, 0, 1], 1)), certificate: None };
     match dispatch.begin(
         &mut dispatch.open(&info, &Arc::new(FrameBounds::of_requests())),
         Bytes::copy_from_slice(frame),

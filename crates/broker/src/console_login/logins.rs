@@ -63,9 +63,19 @@ pub struct Channel {
 pub struct ConsoleLogin {
     principal: Text,
     login: Login,
-    /// For PLAIN, the user and the digest of its password.
-    plain: Option<(String, Option<[u8; 32]>)>,
-    options: Arc<LoginOptions>,
+    /// It counts only for requests from this machine.
+    is_local_only: bool,
+}
+
+/// Why there is no login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoginRefusal {
+    /// The credentials are wrong.
+    Invalid,
+    /// Only listeners on loopback accept such credentials, and the request may come from another machine.
+    NotLocal,
+    /// The signing keys are unavailable, so a token cannot be judged (S-163).
+    NoKeys,
 }
 
 impl ConsoleLogin {
@@ -74,14 +84,14 @@ impl ConsoleLogin {
         &self.principal
     }
 
-    /// False once the token has expired, the user was deleted, or the password has changed.
+    /// False once the token has expired or the credential was revoked.
     pub fn is_valid(&self, ctx: &Context) -> bool {
-        let has_same_password = self
-            .plain
-            .as_ref()
-            .is_none_or(|(user, digest)| self.options.plain_users.digest_of(user) == *digest);
-        has_same_password
-            && self.login.admit(ApiKey::METADATA, ctx.host.settings().access(), Instant::now()).is_ok()
+        self.login.admit(ApiKey::METADATA, ctx, Instant::now()).is_ok()
+    }
+
+    /// Whether the login counts for a request that has arrived this way.
+    pub fn counts_on(&self, channel: Channel) -> bool {
+        channel.is_local || !self.is_local_only
     }
 }
 
@@ -106,7 +116,7 @@ struct LoginMethod {
     options: Arc<LoginOptions>,
     /// The listener wants a client certificate too.
     needs_tls: bool,
-    /// Its tokens have no signature (S-152).
+    /// The listener's users count only on this machine, or its tokens have no signature (S-152).
     is_local_only: bool,
 }
 
@@ -126,13 +136,16 @@ impl ConsoleLogins {
                 mechanism,
                 options: Arc::new(LoginOptions {
                     mechanisms: [(mechanism, None)].into(),
-                    closes_revoked: true,
+                    ends_with_password: true,
                     ..LoginOptions::clone(options)
                 }),
                 needs_tls,
-                is_local_only: mechanism == SaslMechanism::OauthBearer && settings.has_unsigned_tokens(),
+                is_local_only: settings.is_local_only(served)
+                    || (mechanism == SaslMechanism::OauthBearer && settings.has_unsigned_tokens()),
             }));
         }
+        // If several listeners accept a user, the login must not be that of a local one.
+        methods.sort_by_key(|method| method.is_local_only);
         ConsoleLogins {
             methods,
             hashing: Arc::new(Semaphore::new(HASHING_THREADS)),
@@ -151,24 +164,37 @@ impl ConsoleLogins {
         self.methods.iter().any(|method| method.mechanism == SaslMechanism::OauthBearer)
     }
 
-    /// Checks a client's credentials and audits the result. If they are wrong, returns `None` after the failure delay.
-    /// An unknown user takes as long as a wrong password (S-134).
+    /// Checks a client's credentials and audits the result.
+    ///
+    /// # Errors
+    /// Wrong credentials are refused after the failure delay. An unknown user takes as long as a wrong password
+    /// (S-134).
     pub async fn log_in(
         &self,
         client: &LocalUser,
         credentials: Credentials,
         channel: Channel,
-    ) -> Option<ConsoleLogin> {
+    ) -> Result<ConsoleLogin, LoginRefusal> {
         let applies = |method: &&LoginMethod| {
-            credentials.fits(method.mechanism)
-                && (channel.has_tls || !method.needs_tls)
-                && (channel.is_local || !method.is_local_only)
+            credentials.fits(method.mechanism) && (channel.has_tls || !method.needs_tls)
         };
-        let methods: Vec<_> = self.methods.iter().filter(applies).cloned().collect();
+        let (methods, local_methods): (Vec<_>, Vec<_>) = self
+            .methods
+            .iter()
+            .filter(applies)
+            .cloned()
+            .partition(|method| channel.is_local || !method.is_local_only);
+        let refusal = if methods.is_empty() && !local_methods.is_empty() {
+            LoginRefusal::NotLocal
+        } else if await_keys(&methods, &credentials).await {
+            LoginRefusal::Invalid
+        } else {
+            LoginRefusal::NoKeys
+        };
         let delay = methods.iter().map(|method| method.options.failure_delay).max().unwrap_or_default();
         let queue = &self.queues[self.hasher.hash_one(client.session.host()) as usize % QUEUES];
         let turn = Arc::clone(queue).lock_owned().await;
-        let thread = Arc::clone(&self.hashing).acquire_owned().await.ok()?;
+        let thread = Arc::clone(&self.hashing).acquire_owned().await.map_err(|_| refusal)?;
         let client = client.clone();
         // Spawn a task, so that a client cannot release its queue early or avoid the audit log by disconnecting.
         let attempt = tokio::spawn(async move {
@@ -180,8 +206,21 @@ impl ConsoleLogins {
             drop(turn);
             login
         });
-        attempt.await.ok().flatten()
+        attempt.await.ok().flatten().ok_or(refusal)
     }
+}
+
+/// Waits for the signing keys that a token needs. False if those of a listener are unavailable.
+async fn await_keys(methods: &[LoginMethod], credentials: &Credentials) -> bool {
+    if credentials.user.is_some() {
+        return true;
+    }
+    let token = String::from_utf8_lossy(credentials.secret.bytes());
+    let mut has_all = true;
+    for verifier in methods.iter().filter_map(|method| method.options.tokens.as_ref()) {
+        has_all &= verifier.await_key(&token).await.is_ok();
+    }
+    has_all
 }
 
 fn try_all(methods: &[LoginMethod], client: &LocalUser, credentials: &Credentials) -> Option<ConsoleLogin> {
@@ -213,9 +252,6 @@ impl LoginMethod {
     fn attempt(&self, ctx: &Context, credentials: &Credentials) -> Result<ConsoleLogin, String> {
         let user = credentials.user.as_deref().unwrap_or_default();
         let secret = &credentials.secret;
-        // Read the digest first, so that a password change during the exchange invalidates the login.
-        let plain = (self.mechanism == SaslMechanism::Plain)
-            .then(|| (user.to_owned(), self.options.plain_users.digest_of(user)));
         let login = Login::new(Arc::clone(&self.options), Arc::new(FrameBounds::of_requests()));
         login.handshake(self.mechanism.name(), false, Instant::now());
         match self.mechanism {
@@ -230,7 +266,7 @@ impl LoginMethod {
             }
         };
         let principal = login.principal().ok_or("the authentication exchange did not complete")?;
-        Ok(ConsoleLogin { principal, login, plain, options: Arc::clone(&self.options) })
+        Ok(ConsoleLogin { principal, login, is_local_only: self.is_local_only })
     }
 }
 
@@ -238,7 +274,7 @@ impl LoginMethod {
 fn send(ctx: &Context, login: &Login, message: Vec<u8>) -> Result<Vec<u8>, String> {
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let context = TokenContext {
-        access: ctx.host.settings().access(),
+        accounts: ctx,
         nonce: NONCE,
         // No client sees the salt of an unknown user.
         decoy_secret: NONCE.as_bytes(),

@@ -15,6 +15,8 @@ pub struct ConsoleSettings {
     pub allows_anonymous_read: bool,
     /// `ottla.http.allow.cleartext.login`: credentials may arrive from the network without TLS.
     pub allows_cleartext_login: bool,
+    /// `ottla.metrics.require.login`: the address of `--metrics` has the rules of the console.
+    pub metrics_need_login: bool,
     /// `ottla.http.host.names`, and the names that the listeners advertise.
     pub host_names: Vec<String>,
     /// `ottla.http.path.prefix`: empty, or a path that begins with a slash and does not end with one.
@@ -37,6 +39,7 @@ impl ConsoleSettings {
         let mut settings = ConsoleSettings {
             allows_anonymous_read: is_true(&given, "ottla.http.anonymous.read"),
             allows_cleartext_login: is_true(&given, "ottla.http.allow.cleartext.login"),
+            metrics_need_login: is_true(&given, "ottla.metrics.require.login"),
             host_names,
             path_prefix: path_prefix(&given).unwrap_or_default(),
             has_only_anonymous_clients: false,
@@ -65,10 +68,21 @@ impl ConsoleSettings {
     }
 
     /// The listener whose keystore and truststore the console uses: the first one that identifies clients by
-    /// certificate, or else the first one with TLS.
+    /// certificate, preferably not on loopback, or else the first one with TLS.
     pub(super) fn tls_listener(&self) -> Option<&ServedListener> {
-        let naming = self.listeners.iter().find(|served| self.names_clients_by_certificate(served));
+        let naming = self.listeners.iter().filter(|served| self.names_clients_by_certificate(served));
+        let naming = naming.min_by_key(|served| self.is_local_only(served));
         naming.or_else(|| self.listeners.iter().find(|served| served.protocol().has_tls()))
+    }
+
+    /// Whether a client certificate is a login only for requests from this machine.
+    pub fn has_local_certificates(&self) -> bool {
+        self.tls_listener().is_some_and(|served| self.is_local_only(served))
+    }
+
+    /// Whether a listener's users count only for requests from this machine, as they do on its own port (S-17).
+    pub(super) fn is_local_only(&self, served: &ServedListener) -> bool {
+        served.listener.is_loopback && list(&self.given, LISTENERS_KEY).is_empty()
     }
 
     pub(super) fn requires_certificate(&self, served: &ServedListener) -> bool {

@@ -4,7 +4,7 @@ use super::settings::ConsoleSettings;
 use crate::context::Context;
 use crate::net::HandshakeThread;
 use crate::peers::network::PeerStream;
-use crate::security::crypto::{ListenerTls, TlsError};
+use crate::security::crypto::{ClientCertificate, ListenerTls, TlsError};
 use crate::security::listeners::{ServedListener, load_tls};
 use ottla_core::config::Settings;
 use std::collections::BTreeMap;
@@ -43,16 +43,23 @@ impl ConsoleTls {
         })
     }
 
-    /// Performs the handshake on a dedicated thread (S-31). Returns the stream and the client's name from its
-    /// certificate.
+    /// Performs the handshake on a dedicated thread (S-31). Returns the stream and the client's certificate.
     ///
     /// # Errors
     /// The handshake fails or takes too long.
-    pub async fn accept(&self, stream: TcpStream) -> io::Result<(PeerStream, Option<String>)> {
+    pub async fn accept(
+        &self,
+        stream: TcpStream,
+    ) -> io::Result<(PeerStream, Option<Arc<ClientCertificate>>)> {
         let thread = self.thread.get_or_try_init(async || HandshakeThread::start(1)).await?;
         let connection =
             thread.handshakes(self.current().await?).accept(stream).await.map_err(io::Error::other)?;
-        Ok((connection.stream, connection.client_name))
+        Ok((connection.stream, connection.certificate))
+    }
+
+    /// Whether the current truststore still accepts the certificate of an open connection (S-43).
+    pub fn trusts(&self, certificate: &ClientCertificate) -> bool {
+        self.tls.trusts(certificate)
     }
 
     async fn current(&self) -> io::Result<Arc<dyn ListenerTls>> {

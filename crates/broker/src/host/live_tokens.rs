@@ -8,6 +8,7 @@ use ottla_auth::scram::{Credential, Mechanism};
 use ottla_auth::secret::Secret;
 use ottla_core::Shard;
 use ottla_sync::{Mutex, RwLock};
+use ottla_types::Millis;
 use ottla_types::record::{DelegationToken, DelegationTokenRecord};
 use std::collections::{BTreeMap, HashMap};
 
@@ -76,9 +77,9 @@ impl LiveTokens {
         self.tokens.read().by_hmac.get(hmac).cloned()
     }
 
-    /// Whether the token of this id has not been removed.
-    pub(crate) fn exists(&self, id: &str) -> bool {
-        self.tokens.read().by_id.contains_key(id)
+    /// When the token of this id expires; none if it has been removed.
+    pub(crate) fn expiry(&self, id: &str) -> Option<Millis> {
+        self.tokens.read().by_id.get(id).map(|token| token.expires)
     }
 
     /// All tokens, by id.

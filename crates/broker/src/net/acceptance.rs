@@ -52,7 +52,7 @@ impl<H: RequestHandler> Acceptance<H> {
         };
         let serving = match accepted {
             Ok(connection) => {
-                let info = ConnectionInfo { certificate_name: connection.client_name, ..info };
+                let info = ConnectionInfo { certificate: connection.certificate, ..info };
                 // The state of a served connection is large. It is allocated only after the handshake.
                 Box::pin(self.serve_encrypted(Origin::Accepted(info), connection.stream, relocation))
             }

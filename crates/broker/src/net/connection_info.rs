@@ -1,6 +1,8 @@
 //! The identity of a connection, as far as the network knows it.
 
+use crate::security::crypto::ClientCertificate;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 /// What the network knows of a connection.
 #[derive(Clone, Debug)]
@@ -9,6 +11,6 @@ pub(crate) struct ConnectionInfo {
     pub(crate) number: u64,
     /// The address of the client.
     pub(crate) peer: SocketAddr,
-    /// The name of the client by its certificate, if it presented one.
-    pub(crate) certificate_name: Option<String>,
+    /// The client's certificate, if it presented one.
+    pub(crate) certificate: Option<Arc<ClientCertificate>>,
 }

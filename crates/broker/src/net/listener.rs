@@ -197,7 +197,7 @@ impl<H: RequestHandler> Acceptor<H> {
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
         }
-        let info = ConnectionInfo { number: self.shared.open.next_number(), peer, certificate_name: None };
+        let info = ConnectionInfo { number: self.shared.open.next_number(), peer, certificate: None };
         let reset = if self.shared.is_in_cluster { Reset::arm(&stream) } else { Reset::default() };
         let serving = Box::pin(self.acceptance(reset).serve_new(self.tls.clone(), info, stream));
         connections.spawn(log_ending(serving, peer, counted, Arc::clone(&self.misbehaved)));

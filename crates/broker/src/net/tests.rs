@@ -464,8 +464,7 @@ fn piped() -> (DuplexStream, watch::Sender<bool>) {
         Arc::clone(&limits),
         FrameBounds::of_requests(),
     );
-    let info =
-        ConnectionInfo { number: 1, peer: SocketAddr::from(([127, 0, 0, 1], 1)), certificate_name: None };
+    let info = ConnectionInfo { number: 1, peer: SocketAddr::from(([127, 0, 0, 1], 1)), certificate: None };
     let connection = Connection::new(Arc::new(script), limits, info, reader, ResponseWriter::new(sink));
     let (stop, stopping) = watch::channel(false);
     tokio::spawn(connection.serve(stopping));

@@ -10,6 +10,7 @@ use std::fmt::Debug;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
@@ -83,6 +84,12 @@ pub(crate) trait ListenerTls: Debug + Send + Sync {
     /// How often the stores were replaced.
     fn generation(&self) -> u64;
 
+    /// Whether clients can log in with a certificate.
+    fn names_clients(&self) -> bool;
+
+    /// Whether the current truststore would have accepted a certificate at the time of its handshake (S-43).
+    fn trusts(&self, certificate: &ClientCertificate) -> bool;
+
     /// Whether a configuration key belongs to the keystore or truststore of this listener.
     fn has_store_key(&self, key: &str) -> bool;
 
@@ -103,9 +110,31 @@ pub(crate) trait ListenerTls: Debug + Send + Sync {
 /// A connection after its handshake.
 pub(crate) struct TlsConnection {
     pub(crate) stream: Box<dyn DuplexStream>,
-    /// The name of the client by its certificate.
-    pub(crate) client_name: Option<String>,
+    pub(crate) certificate: Option<Arc<ClientCertificate>>,
 }
+
+/// The certificate that a client presented in its handshake.
+#[derive(Debug)]
+#[cfg_attr(not(feature = "tls"), expect(dead_code, reason = "only a handshake uses the chain"))]
+pub struct ClientCertificate {
+    pub(super) name: Option<String>,
+    /// In DER, beginning with the client's own certificate.
+    pub(super) chain: Vec<Vec<u8>>,
+    /// The time of the handshake, in seconds since the Unix epoch.
+    pub(super) presented_seconds: u64,
+    /// The id of the last truststore that accepted the chain.
+    pub(super) trusted_by: AtomicU64,
+}
+
+impl ClientCertificate {
+    /// The client's name; none on a listener with SASL, where the login names the client (S-27).
+    pub fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+}
+
+/// Ends when the signing keys are fresh enough to judge a token, or with the reason why they are not.
+pub(crate) type KeyWait<'a> = Pin<Box<dyn Future<Output = Result<(), String>> + Send + 'a>>;
 
 /// Verifies the tokens of OAUTHBEARER.
 pub(crate) trait TokenVerifier: Debug + Send + Sync {
@@ -114,6 +143,15 @@ pub(crate) trait TokenVerifier: Debug + Send + Sync {
     /// # Errors
     /// Why the token is refused, for the log.
     fn verify(&self, token: &str, now: f64) -> Result<TokenClaims, String>;
+
+    /// Waits for a refresh of the keys if the token names an unknown one (S-159).
+    fn await_key<'a>(&'a self, token: &'a str) -> KeyWait<'a>;
+
+    /// Fails with the reason until the keys have been read once (S-163).
+    fn check_ready(&self) -> Result<(), String>;
+
+    /// Whether the key set still has the key with this fingerprint.
+    fn has_key(&self, fingerprint: &[u8; 32]) -> bool;
 }
 
 /// What a valid token says.
@@ -122,6 +160,8 @@ pub(crate) struct TokenClaims {
     pub(crate) subject: String,
     /// When the token ends, in seconds since the Unix epoch.
     pub(crate) expires: f64,
+    /// The fingerprint of the key that signed the token, if it is signed.
+    pub(crate) signer: Option<[u8; 32]>,
 }
 
 /// The key with which the nodes of a cluster authenticate each other.

@@ -69,6 +69,8 @@ pub(crate) struct Listener {
     pub(crate) protocol: SecurityProtocol,
     /// The address that clients of this listener connect to (S-13).
     pub(crate) advertised: AdvertisedAddress,
+    /// Whether only this machine can reach it.
+    pub(crate) is_loopback: bool,
     /// How clients authenticate with SASL, if they do.
     pub(crate) login: Option<Arc<LoginOptions>>,
     pub(crate) metrics: Arc<ListenerMetrics>,
@@ -82,6 +84,7 @@ impl Listener {
             name: Text::from_static(protocol.name()),
             protocol,
             advertised,
+            is_loopback: false,
             login: None,
             metrics: Arc::default(),
         }
@@ -94,19 +97,37 @@ impl ListenerConfig {
     /// # Errors
     /// The settings of TLS or SASL are not legal, or a file cannot be read.
     pub fn serve(&self, settings: &Settings, bound: SocketAddr) -> Result<ServedListener, ListenerError> {
+        self.serve_after(settings, bound, &[])
+    }
+
+    /// Like [`ListenerConfig::serve`], for a node that changes its role. It keeps the users and signing keys of the
+    /// `previous` listeners, because their sources may be unavailable now.
+    ///
+    /// # Errors
+    /// As for [`ListenerConfig::serve`].
+    pub fn serve_after(
+        &self,
+        settings: &Settings,
+        bound: SocketAddr,
+        previous: &[ServedListener],
+    ) -> Result<ServedListener, ListenerError> {
         let is_loopback = bound.ip().to_canonical().is_loopback();
-        let login =
-            self.protocol.has_sasl().then(|| self.login_options(settings, is_loopback)).transpose()?;
+        let login = match previous.iter().find(|served| served.name() == self.name) {
+            Some(served) => served.listener.login.clone(),
+            None if self.protocol.has_sasl() => Some(Arc::new(self.login_options(settings, is_loopback)?)),
+            None => None,
+        };
         let tls =
             self.protocol.has_tls().then(|| load_tls(settings, &self.name, self.protocol)).transpose()?;
         if !is_loopback {
-            self.check_exposure(settings, login.as_ref())?;
+            self.check_exposure(settings, login.as_deref())?;
         }
         let listener = Listener {
             name: Text::from(self.name.as_str()),
             protocol: self.protocol,
             advertised: self.advertised(bound),
-            login: login.map(Arc::new),
+            is_loopback,
+            login,
             metrics: Arc::default(),
         };
         Ok(ServedListener { listener: Arc::new(listener), tls })

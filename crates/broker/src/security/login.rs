@@ -6,15 +6,19 @@
 //!                              └──wrong token──▶ Failed: the connection closes
 //! ```
 
+mod credential;
 mod mechanisms;
+mod options;
 mod plain_users;
 
-pub(crate) use mechanisms::{LoginFailure, LoginOptions, SaslMechanism, TokenContext};
+pub(crate) use credential::Accounts;
+pub(crate) use mechanisms::{LoginFailure, TokenContext};
+pub(crate) use options::{LoginOptions, SaslMechanism};
 pub(crate) use plain_users::{LivePlainUsers, USER_FILE_KEY};
 
-use crate::host::LiveAccess;
 use crate::limits::FrameBounds;
-use mechanisms::{Exchange, LoginSuccess, Progress, StoredCredential};
+use credential::LoginCredential;
+use mechanisms::{Exchange, LoginSuccess, Progress};
 use ottla_auth::oauthbearer;
 use ottla_sync::{Mutex, MutexGuard};
 use ottla_wire::{ApiKey, Text};
@@ -41,8 +45,8 @@ struct State {
     principal: Option<Text>,
     /// The mechanism with which the client has authenticated.
     mechanism: Option<SaslMechanism>,
-    /// The credential of the login, if it is one in the log.
-    credential: Option<StoredCredential>,
+    /// The credential of the login; none for an unsecured token.
+    credential: Option<LoginCredential>,
     /// When the client began to authenticate the last time.
     began: Option<Instant>,
     /// When the client has to have authenticated again.
@@ -130,7 +134,7 @@ impl Login {
 
     /// Whether the client has authenticated with a delegation token (S-111).
     pub(crate) fn is_by_token(&self) -> bool {
-        matches!(self.lock().credential, Some(StoredCredential::DelegationToken(_)))
+        matches!(self.lock().credential, Some(LoginCredential::DelegationToken(_)))
     }
 
     /// Whether the next frame is a token without a request header (S-104).
@@ -139,7 +143,12 @@ impl Login {
     }
 
     /// Whether a request of this API may be served now.
-    pub(crate) fn admit(&self, key: ApiKey, access: &LiveAccess, now: Instant) -> Result<(), Inadmissible> {
+    pub(crate) fn admit(
+        &self,
+        key: ApiKey,
+        accounts: &dyn Accounts,
+        now: Instant,
+    ) -> Result<(), Inadmissible> {
         let state = self.lock();
         match &state.phase {
             Phase::Fresh if [ApiKey::API_VERSIONS, ApiKey::SASL_HANDSHAKE].contains(&key) => Ok(()),
@@ -147,12 +156,31 @@ impl Login {
             Phase::Tokens { .. } if key == ApiKey::SASL_AUTHENTICATE => Ok(()),
             Phase::Tokens { .. } => Err(Inadmissible::Authenticating),
             Phase::Open => {
-                let checked = state.credential.as_ref().filter(|_| self.options.closes_revoked);
                 let expired = state.expires.is_some_and(|expires| now >= expires)
-                    || checked.is_some_and(|credential| credential.is_revoked(access));
+                    || state.is_revoked(&self.options, accounts);
                 if expired && key != ApiKey::SASL_HANDSHAKE { Err(Inadmissible::Expired) } else { Ok(()) }
             }
         }
+    }
+
+    /// Whether the credential was revoked after the login (S-135).
+    pub(crate) fn is_revoked(&self, accounts: &dyn Accounts) -> bool {
+        self.lock().is_revoked(&self.options, accounts)
+    }
+
+    /// Waits until the broker has the signing keys to judge this message, if it is the token of OAUTHBEARER.
+    ///
+    /// # Errors
+    /// The keys are unavailable. The client must get no verdict then, because it would not retry after a refusal
+    /// (S-163).
+    pub(crate) async fn await_keys(&self, message: &[u8]) -> Result<(), String> {
+        let is_bearer = matches!(
+            self.lock().phase,
+            Phase::Tokens { mechanism: SaslMechanism::OauthBearer, exchange: None, .. }
+        );
+        let Some(verifier) = self.options.tokens.as_ref().filter(|_| is_bearer) else { return Ok(()) };
+        let Ok(message) = oauthbearer::ClientMessage::parse(message) else { return Ok(()) };
+        verifier.await_key(&message.token).await
     }
 
     /// The client chooses a mechanism. With `is_raw` its tokens have no request header.
@@ -244,6 +272,12 @@ impl Login {
 }
 
 impl State {
+    fn is_revoked(&self, options: &LoginOptions, accounts: &dyn Accounts) -> bool {
+        let credential = self.credential.as_ref();
+        credential
+            .is_some_and(|credential| credential.is_revoked(options, accounts, options.ends_with_password))
+    }
+
     /// Refuses a reauthentication as another principal (S-118).
     fn check_same_principal(&self, progress: Progress) -> Result<Progress, LoginFailure> {
         match (&self.principal, &progress) {

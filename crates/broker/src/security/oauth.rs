@@ -4,10 +4,12 @@
 mod endpoint;
 mod key_source;
 
-use super::crypto::{TokenClaims, TokenVerifier};
+use super::crypto::{KeyWait, TokenClaims, TokenVerifier};
 use key_source::KeySource;
-use ottla_auth::jwt::{self, Accepted, JwtError, TokenRules};
+use ottla_auth::jwt::{self, Accepted, RequiredClaim, TokenRules};
 use ottla_core::config::Settings;
+
+const REQUIRED_CLAIM_KEY: &str = "ottla.sasl.oauthbearer.required.claim";
 
 /// How tokens are judged.
 #[derive(Debug)]
@@ -25,6 +27,11 @@ impl TokenJudge {
         };
         let text = |key: &str| Some(value(key)).filter(|text| !text.is_empty());
         let audience = value("sasl.oauthbearer.expected.audience");
+        let required_claim = text(REQUIRED_CLAIM_KEY).map(|given| {
+            RequiredClaim::parse(&given).ok_or_else(|| {
+                format!("{REQUIRED_CLAIM_KEY}: {given:?} is not NAME=VALUE, such as roles=kafka")
+            })
+        });
         let rules = TokenRules {
             issuer: text("sasl.oauthbearer.expected.issuer"),
             audience: audience
@@ -36,6 +43,7 @@ impl TokenJudge {
             skew: value("sasl.oauthbearer.clock.skew.seconds").parse().unwrap_or_default(),
             subject_claim: value("sasl.oauthbearer.sub.claim.name"),
             scope_claim: value("sasl.oauthbearer.scope.claim.name"),
+            required_claim: required_claim.transpose()?,
         };
         let Some(url) = text("sasl.oauthbearer.jwks.endpoint.url") else {
             return unsecured(settings, is_loopback).map(|()| TokenJudge { rules, keys: None });
@@ -51,6 +59,14 @@ impl TokenJudge {
                 sasl.oauthbearer.allow.unverified.audience=true to accept tokens for any audience"
                 .to_owned());
         }
+        if rules.required_claim.is_none() && !denies_by_default(settings) {
+            return Err(format!(
+                "OAUTHBEARER would give access to every client of the identity provider, and providers such as \
+                 Entra ID and Google issue tokens for your audience to strangers. Set {REQUIRED_CLAIM_KEY} to a \
+                 claim that only your clients have, such as roles=kafka or sub=alice,bob; or use ACLs, with \
+                 authorizer.class.name and without allow.everyone.if.no.acl.found"
+            ));
+        }
         let keys = KeySource::start(&url, &value)?;
         Ok(TokenJudge { rules, keys: Some(keys) })
     }
@@ -62,13 +78,34 @@ impl TokenVerifier for TokenJudge {
             Some(keys) => jwt::verify(token, &keys.current(), &self.rules, now),
             None => jwt::verify_unsecured(token, &self.rules, now),
         };
-        // An unknown key starts a refresh, so that a later attempt may succeed (S-159).
-        if let (Some(keys), Err(JwtError::UnknownKey(_))) = (&self.keys, &verified) {
-            keys.look_for_newer();
-        }
-        let Accepted { subject, expires } = verified.map_err(|error| error.to_string())?;
-        Ok(TokenClaims { subject, expires })
+        let Accepted { subject, expires, signer } = verified.map_err(|error| error.to_string())?;
+        Ok(TokenClaims { subject, expires, signer })
     }
+
+    fn await_key<'a>(&'a self, token: &'a str) -> KeyWait<'a> {
+        Box::pin(async move {
+            self.check_ready()?;
+            match &self.keys {
+                Some(keys) if jwt::names_unknown_key(token, &keys.current()) => keys.refresh().await,
+                _ => Ok(()),
+            }
+        })
+    }
+
+    fn check_ready(&self) -> Result<(), String> {
+        self.keys.as_ref().map_or(Ok(()), KeySource::check_loaded)
+    }
+
+    fn has_key(&self, fingerprint: &[u8; 32]) -> bool {
+        self.keys.as_ref().is_some_and(|keys| keys.current().contains(fingerprint))
+    }
+}
+
+/// Whether a user that no ACL names has no permissions.
+fn denies_by_default(settings: &Settings) -> bool {
+    let value = |key: &str| settings.value(key).unwrap_or_default();
+    !value("authorizer.class.name").trim().is_empty()
+        && !value("allow.everyone.if.no.acl.found").trim().eq_ignore_ascii_case("true")
 }
 
 /// Tokens without a signature prove nothing: they are served only where that is asked for, and to this machine only
@@ -96,8 +133,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     fn judge(given: &[(&str, &str)], is_loopback: bool) -> Result<TokenJudge, String> {
+        let given = given.iter().chain(&[(REQUIRED_CLAIM_KEY, "roles=kafka")]);
         let given: BTreeMap<_, _> =
-            given.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+            given.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         TokenJudge::of(&Settings::from_configs(&given).unwrap(), "OUT", is_loopback)
     }
 

@@ -7,7 +7,9 @@ mod certificates;
 mod files;
 mod verifier;
 
-use super::crypto::{DuplexStream, Handshake, InstallStores, ListenerTls, TlsConnection, TlsError};
+use super::crypto::{
+    ClientCertificate, DuplexStream, Handshake, InstallStores, ListenerTls, TlsConnection, TlsError,
+};
 use super::password_encoder;
 use super::protocol::SecurityProtocol;
 use crate::observe::loggers::AUDIT_TARGET;
@@ -23,6 +25,7 @@ use rustls::{ServerConfig, SupportedProtocolVersion};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use tokio_rustls::TlsAcceptor;
 use verifier::{ClientVerifier, Required};
 
@@ -53,6 +56,8 @@ struct TlsStores {
     stamp: FileStamp,
     chain: ChainSummary,
     config: Arc<ServerConfig>,
+    /// None if clients are not asked for a certificate.
+    verifier: Option<Arc<ClientVerifier>>,
     /// How many stores were in force before these.
     generation: u64,
 }
@@ -81,15 +86,24 @@ impl Tls {
     }
 
     async fn negotiate(&self, socket: Box<dyn DuplexStream>) -> io::Result<TlsConnection> {
-        let config = Arc::clone(&self.read().config);
+        let (config, verifier) = {
+            let stores = self.read();
+            (Arc::clone(&stores.config), stores.verifier.clone())
+        };
         let stream = TlsAcceptor::from(config).accept(socket).await?;
-        let client_name = match (stream.get_ref().1.peer_certificates(), &self.policy.mapping_rules) {
-            (Some([certificate, ..]), Some(rules)) => {
-                Some(verifier::client_name(rules, certificate).map_err(io::Error::other)?)
+        let certificate = match (stream.get_ref().1.peer_certificates(), verifier) {
+            (Some(chain @ [own, ..]), Some(verifier)) => {
+                let name = self.policy.mapping_rules.as_ref().map(|rules| verifier::client_name(rules, own));
+                Some(Arc::new(ClientCertificate {
+                    name: name.transpose().map_err(io::Error::other)?,
+                    chain: chain.iter().map(|certificate| certificate.to_vec()).collect(),
+                    presented_seconds: UnixTime::now().as_secs(),
+                    trusted_by: AtomicU64::new(verifier.id),
+                }))
             }
             _ => None,
         };
-        Ok(TlsConnection { stream: Box::new(stream), client_name })
+        Ok(TlsConnection { stream: Box::new(stream), certificate })
     }
 
     fn replace(&self, current: &mut TlsStores, new: TlsStores) {
@@ -119,6 +133,14 @@ impl ListenerTls for Tls {
 
     fn generation(&self) -> u64 {
         self.read().generation
+    }
+
+    fn names_clients(&self) -> bool {
+        self.policy.required != Required::No && self.policy.mapping_rules.is_some()
+    }
+
+    fn trusts(&self, certificate: &ClientCertificate) -> bool {
+        self.read().verifier.as_ref().is_some_and(|verifier| verifier.trusts(certificate))
     }
 
     fn has_store_key(&self, key: &str) -> bool {
@@ -209,8 +231,16 @@ impl TlsPolicy {
             tracing::warn!(target: LOGGER, listener = self.listener, "{warning}");
         }
         let chain = ChainSummary::of(identity.chain());
-        let config = server_config(self, &files, &identity).map_err(|why| self.error(why))?;
-        Ok(TlsStores { files, stamp, chain, config: Arc::new(config), generation: 0 })
+        let verifier = self.verifier(&files).map_err(|why| self.error(why))?;
+        let config = server_config(self, verifier.clone(), &identity).map_err(|why| self.error(why))?;
+        Ok(TlsStores { files, stamp, chain, config: Arc::new(config), verifier, generation: 0 })
+    }
+
+    fn verifier(&self, files: &TlsFiles) -> Result<Option<Arc<ClientVerifier>>, String> {
+        if self.required == Required::No {
+            return files.check_unused_truststore().map(|()| None);
+        }
+        Ok(Some(Arc::new(ClientVerifier::new(files.trust()?, self.required, self.mapping_rules.clone()))))
     }
 
     fn warn_of(&self, chain: &ChainSummary, previous: Option<&ChainSummary>) {
@@ -224,17 +254,18 @@ impl TlsPolicy {
     }
 }
 
-fn server_config(policy: &TlsPolicy, files: &TlsFiles, identity: &Identity) -> Result<ServerConfig, String> {
+fn server_config(
+    policy: &TlsPolicy,
+    verifier: Option<Arc<ClientVerifier>>,
+    identity: &Identity,
+) -> Result<ServerConfig, String> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&policy.versions)
         .map_err(|error| format!("ssl.enabled.protocols: {error}"))?;
-    let builder = if policy.required == Required::No {
-        files.check_unused_truststore()?;
-        builder.with_no_client_auth()
-    } else {
-        let verifier = ClientVerifier::new(files.trust()?, policy.required, policy.mapping_rules.clone());
-        builder.with_client_cert_verifier(Arc::new(verifier))
+    let builder = match verifier {
+        Some(verifier) => builder.with_client_cert_verifier(verifier),
+        None => builder.with_no_client_auth(),
     };
     Ok(builder.with_cert_resolver(identity.resolver()))
 }

@@ -2,6 +2,7 @@
 
 use crate::context::Context;
 use crate::net::RequestCharge;
+use crate::security::listeners::ServedListener;
 
 /// What a small request pays before it is read, and what its response takes, in bytes.
 const PROBE_BYTES: usize = 18 << 10;
@@ -12,8 +13,9 @@ const FIRST_REQUEST_BYTES: usize = 64;
 /// request would.
 ///
 /// # Errors
-/// The limits admit no request.
+/// The limits admit no request, or a listener cannot judge logins yet.
 pub async fn probe_request_path(ctx: &Context) -> Result<(), String> {
+    ctx.listeners.iter().try_for_each(ServedListener::check_ready)?;
     let largest = ctx.limits.max_request_bytes;
     if largest < FIRST_REQUEST_BYTES {
         return Err(format!(

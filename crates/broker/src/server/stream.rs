@@ -58,7 +58,7 @@ impl StreamServer {
         W: AsyncWrite + Unpin + Send + 'static,
     {
         self.served += 1;
-        let info = ConnectionInfo { number: self.served, peer, certificate_name: None };
+        let info = ConnectionInfo { number: self.served, peer, certificate: None };
         let dispatch = Arc::new(Dispatch::new(Arc::clone(&self.context), Arc::clone(&self.context.listener)));
         let budget = Arc::clone(&self.context.request_budget);
         let reader = RequestReader::new(source, budget, Arc::clone(&self.limits), dispatch.frame_bounds());

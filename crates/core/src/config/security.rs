@@ -116,7 +116,8 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "ottla.http.login.listeners",
         Kind::List(&[]),
         "",
-        "the listeners that the console authenticates users against and takes its certificate from; defaults to all",
+        "the listeners that the console authenticates users against and takes its certificate from; defaults to all, \
+         with the users of loopback listeners admitted only from this machine",
     ),
     key(
         "ottla.http.path.prefix",
@@ -125,11 +126,17 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "the path prefix under which a proxy serves the console, such as /ottla",
     ),
     key(
-        "ottla.sasl.close.revoked",
+        "ottla.metrics.require.login",
         Kind::Boolean,
         "false",
-        "close a connection on its next request if its SCRAM credential or delegation token has been deleted \
-         or replaced",
+        "on a secured broker, require a login for /metrics on the address of --metrics too",
+    ),
+    key(
+        "ottla.sasl.close.revoked",
+        Kind::Boolean,
+        "true",
+        "whether changing a password closes the connections that logged in with the old one; deleting a user \
+         always closes them",
     ),
     key(
         "ottla.sasl.oauthbearer.jwks.allow.http",
@@ -143,6 +150,13 @@ pub const SECURITY_KEYS: &[BrokerKey] = &[
         "",
         "a PEM file with the CA certificates used to verify sasl.oauthbearer.jwks.endpoint.url; defaults to \
          Mozilla's root certificates",
+    ),
+    key(
+        "ottla.sasl.oauthbearer.required.claim",
+        Kind::Text,
+        "",
+        "NAME=VALUE,VALUE: a claim in which a token must have one of these values, such as roles=kafka; required \
+         unless ACLs deny access by default",
     ),
     key(
         "ottla.sasl.oauthbearer.unsecured",

@@ -61,8 +61,13 @@ pub fn shared_settings(
             normal_form(key.name, key.kind, &value.unwrap_or_default())
         };
         let value = value_in(settings);
+        let omitted = match name {
+            // Stored versions omit this key if it is false, and a node's values must equal theirs.
+            "ottla.sasl.close.revoked" => "false".to_owned(),
+            _ => value_in(&defaults),
+        };
         // Keep a per-listener key even at its default, because it may override a different value set for all listeners.
-        if !name.starts_with("listener.name.") && value == value_in(&defaults) {
+        if !name.starts_with("listener.name.") && value == omitted {
             continue;
         }
         // A URL may contain a password, and certificates are too long for a message.

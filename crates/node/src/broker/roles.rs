@@ -17,7 +17,7 @@ use crate::node::{JOIN_PATIENCE, Node};
 use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{Environment, NodeHost, start_host};
 use ottla_broker::host::RoleEnd;
-use ottla_broker::{FaultKind, KeptConnections, NodeFault};
+use ottla_broker::{FaultKind, KeptConnections, NodeFault, ServedListener};
 use std::time::Duration;
 
 const LOG_TARGET: &str = "ottla::broker";
@@ -35,15 +35,17 @@ pub(super) struct RoleStart {
 }
 
 impl RoleStart {
-    /// Binds new sockets if `sockets` is `None`.
+    /// Binds new sockets if `sockets` is `None`. They keep the users and signing keys of the `previous` listeners.
     pub(super) fn new(
         config: &Config,
         host: NodeHost,
         sockets: Option<Sockets>,
         http: HttpSockets,
+        previous: &[ServedListener],
     ) -> Result<RoleStart, StartError> {
-        let sockets =
-            sockets.map_or_else(|| Sockets::bind(config), Ok).inspect_err(|_| host.running.host.stop())?;
+        let sockets = sockets
+            .map_or_else(|| Sockets::bind(config, previous), Ok)
+            .inspect_err(|_| host.running.host.stop())?;
         Ok(RoleStart { host, sockets: Sockets { http, ..sockets }, connections: None })
     }
 }
@@ -99,6 +101,7 @@ pub(super) fn next_role(
     let end = node.role_end();
     let transition = if was_replica { Transition::of_replica(end) } else { Transition::of_leader(end) };
     let http = std::mem::take(&mut sockets.http);
+    let listeners = sockets.listeners();
     let (sockets, connections) = match transition {
         Transition::KeepClients => {
             let suspended =
@@ -129,7 +132,7 @@ pub(super) fn next_role(
     };
     // A connection's login refers to the users of its listener, so it must not outlive that listener.
     let connections = connections.filter(|_| sockets.is_some());
-    Ok(RoleStart { connections, ..RoleStart::new(config, host, sockets, http)? })
+    Ok(RoleStart { connections, ..RoleStart::new(config, host, sockets, http, &listeners)? })
 }
 
 /// Replays the log from the newest snapshot. While the bucket is unavailable, this waits.

@@ -1,9 +1,9 @@
 //! The sockets of HTTP. They outlive every role of a node, so that metrics and health are always served.
 
-use super::listen;
+use super::{Sockets, listen};
 use crate::config::{BadConfig, Config, Http};
 use crate::error::StartError;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 
 const LOG_TARGET: &str = "ottla::sockets::http";
 const HAS_REGISTRY: bool = cfg!(feature = "http") && ottla_registry_formats::HAS_PARSERS;
@@ -19,7 +19,7 @@ pub(crate) struct HttpSockets {
 }
 
 impl HttpSockets {
-    pub(crate) fn bind(config: &Config) -> Result<HttpSockets, StartError> {
+    pub(crate) fn bind(config: &Config, sockets: &Sockets) -> Result<HttpSockets, StartError> {
         if config.registry.is_some() && !HAS_REGISTRY {
             return Err(BadConfig::new(
                 "registry",
@@ -52,7 +52,11 @@ impl HttpSockets {
                 .ok(),
         };
         // An optional address is bound last, so that it yields to every other address of this broker.
-        let registry = registry.or_else(|| listen_if_free_for_registry(config.registry.as_deref()?));
+        let registry = registry.or_else(|| {
+            let bound = sockets.kafka.iter().filter_map(|(socket, _)| socket.local_addr().ok());
+            let kafka: Vec<_> = bound.map(|address| address.ip()).collect();
+            listen_if_free_for_registry(&within_reach_of(&kafka, config.registry.as_deref()?))
+        });
         Ok(HttpSockets { console, metrics, registry })
     }
 
@@ -80,6 +84,16 @@ impl HttpSockets {
     }
 }
 
+/// Narrows a wildcard address that the user has not chosen to the most exposed address of the Kafka listeners.
+fn within_reach_of(kafka: &[IpAddr], address: &str) -> String {
+    let wildcard = address.parse::<SocketAddr>().ok().filter(|address| address.ip().is_unspecified());
+    let widest = kafka.iter().min_by_key(|ip| (!ip.is_unspecified(), ip.to_canonical().is_loopback()));
+    match wildcard.zip(widest.filter(|ip| !ip.is_unspecified())) {
+        Some((wildcard, ip)) => SocketAddr::new(*ip, wildcard.port()).to_string(),
+        None => address.to_owned(),
+    }
+}
+
 fn listen_if_free_for_registry(address: &str) -> Option<TcpListener> {
     let warn = |error: &StartError| {
         // The advice of the whole error is for an address that the user has chosen.
@@ -98,5 +112,23 @@ impl Config {
     pub(crate) fn http_addresses(&self) -> impl Iterator<Item = &str> {
         let console = if let Http::At(address) = &self.http { Some(address.as_str()) } else { None };
         console.into_iter().chain(self.metrics.as_deref()).chain(self.registry.as_deref())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_implied_registry_is_as_exposed_as_the_most_exposed_listener() {
+        for (kafka, expected) in [
+            (&["127.0.0.1"][..], "127.0.0.1:8081"),
+            (&["::1"], "[::1]:8081"),
+            (&["127.0.0.1", "192.0.2.1"], "192.0.2.1:8081"),
+            (&["192.0.2.1", "::"], "0.0.0.0:8081"),
+        ] {
+            let kafka: Vec<IpAddr> = kafka.iter().map(|ip| ip.parse().unwrap()).collect();
+            assert_eq!(within_reach_of(&kafka, "0.0.0.0:8081"), expected);
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! The pages for users, ACLs, quotas, group configuration, connections, nodes and log levels, and
 //! `ottla cluster connections`. `admin` may do everything, `alice` may only look, and `bob` has no right.
 
-use crate::security::world::{AUTHORIZER, Authority, Client, builder, wait_until};
+use crate::security::world::{AUTHORIZER, Authority, Client, builder, store_user, wait_until};
 use base64::Engine;
 use ottla::Broker;
 use ottla_auth::scram::Mechanism;
@@ -162,20 +162,21 @@ fn a_user_is_added_gets_a_new_password_and_is_deleted() {
     let logs_in =
         |mechanism, password| console.with_sasl().log_in_scram(mechanism, HOSTILE, password).error_code == 0;
     let twice = |password| [("password", password), ("repeated", password)];
+    let fields = |mechanism| [("name", HOSTILE), ("mechanism", mechanism)];
+    let confirmation = console.review("/actions/add-user", &fields("SCRAM-SHA-512"));
+    let added = console.confirm(&confirmation, "/users", &twice("first pw"));
+    assert_eq!(added.status, 303, "{}", added.text);
     for mechanism in ["SCRAM-SHA-512", "SCRAM-SHA-256"] {
-        let fields = [("name", HOSTILE), ("mechanism", mechanism)];
-        let added =
-            console.confirm(&console.review("/actions/add-user", &fields), "/users", &twice("first pw"));
-        assert_eq!(added.status, 303, "{}", added.text);
-        console.assert_refused("/actions/add-user", &fields, "exists");
+        console.assert_refused("/actions/add-user", &fields(mechanism), "exists");
     }
+    Client::plain(console.broker.address()).call(&store_user(Mechanism::Sha256, HOSTILE, "first pw"), 0);
     console.assert_refused(
         "/actions/add-user",
         &[("name", "Žofie"), ("mechanism", "SCRAM-SHA-512")],
         "ASCII",
     );
-    let credentials =
-        ["SCRAM-SHA-256", "SCRAM-SHA-512"].map(|name| json!({ "mechanism": name, "iterations": 8192 }));
+    let credentials = [("SCRAM-SHA-256", 4096), ("SCRAM-SHA-512", 8192)]
+        .map(|(name, count)| json!({ "mechanism": name, "iterations": count }));
     assert_eq!(console.json("/users")["users"], json!([{ "name": HOSTILE, "credentials": credentials }]));
     assert_eq!(console.json("/users?q=other")["users"], json!([]));
 

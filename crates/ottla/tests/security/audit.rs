@@ -131,7 +131,8 @@ fn s_25_s_30_s_41_doubtful_certificates_and_clients_of_another_protocol_are_warn
 
 #[test]
 fn s_402_logins_decisions_and_certificates_have_metrics() {
-    let builder = builder("", &Authority::new("CA").identity_until("broker", 2100), "").http("127.0.0.1:0");
+    let builder =
+        builder("", &Authority::new("CA").identity_until("broker", 2100), "").metrics("127.0.0.1:0");
     let builder = SECURED.into_iter().fold(builder, |builder, (key, value)| builder.set(key, value));
     let broker = builder.set("listeners", "SASL_PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0").start().unwrap();
     Client::plain(broker.address()).log_in_plain("alice", "wrong");

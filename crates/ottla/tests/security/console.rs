@@ -76,7 +76,7 @@ pub(crate) fn with_users(builder: Builder) -> Builder {
 }
 
 #[test]
-fn s_17_one_port_serves_the_console_with_the_certificate_of_the_listener_and_metrics_without_it() {
+fn s_17_one_port_serves_the_console_with_the_certificate_of_the_listener_and_health_without_it() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("keystore.pem");
     let write = |Identity { key, chain }| fs::write(&file, key + &chain).unwrap();
@@ -90,7 +90,9 @@ fn s_17_one_port_serves_the_console_with_the_certificate_of_the_listener_and_met
     let statuses =
         [String::new(), basic("alice"), basic("admin")].map(|login| over_tls(&broker, &old, None, &login));
     assert_eq!(statuses, ["401", "403", "200"]);
-    assert!(get(Client::plain(broker.http_address().unwrap()), "/metrics", "").contains("ottla_build_info"));
+    let without_login =
+        |path| status(&get(Client::plain(broker.http_address().unwrap()), path, "")).to_owned();
+    assert_eq!(["/health", "/ready", "/metrics"].map(without_login), ["200", "200", "401"]);
     let new = Authority::new("New CA");
     write(new.identity("broker"));
     broker.reload_certificates();
@@ -181,6 +183,7 @@ fn a_bearer_token_is_a_login_until_it_expires() {
         .set("sasl.oauthbearer.jwks.endpoint.url", format!("file://{}", file.display()))
         .set("sasl.oauthbearer.expected.issuer", "i")
         .set("sasl.oauthbearer.expected.audience", "kafka")
+        .set("ottla.sasl.oauthbearer.required.claim", "sub=admin")
         .start()
         .unwrap();
     let address = broker.http_address().unwrap();
@@ -245,6 +248,36 @@ fn metrics_with_an_address_of_their_own_need_a_right_at_the_console() {
         ["alice", "admin"].map(|user| at(broker.http_address(), "/metrics", &basic(user))),
         ["403", "200"]
     );
+}
+
+#[test]
+fn the_address_of_the_metrics_needs_a_login_on_request() {
+    let builder = with_users(Broker::in_memory()).set("listeners", "SASL_PLAINTEXT://127.0.0.1:0");
+    let broker = builder.metrics("127.0.0.1:0").set("ottla.metrics.require.login", "true").start().unwrap();
+    let at = |path, login: &str| {
+        status(&get(Client::plain(broker.metrics_address().unwrap()), path, login)).to_owned()
+    };
+    assert_eq!(["/metrics", "/health", "/ready"].map(|path| at(path, "")), ["401", "200", "200"]);
+    assert_eq!(["alice", "admin"].map(|user| at("/metrics", &basic(user))), ["403", "200"]);
+}
+
+#[test]
+fn the_commands_log_in_to_read_the_metrics_of_the_console() {
+    let (broker, line) = serve(&["--http", "127.0.0.1:0"]);
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("password"), "admin-secret").unwrap();
+    let run = |words: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
+        command.args(words.split(' ')).args(["--http", between(&line, "pages at http://", ',')]);
+        let output = command.current_dir(&folder).output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    let login = "--sasl-mechanism PLAIN --sasl-user admin --sasl-password-file password";
+    let report = run(&format!("top --once --interval 100ms -b {} {login}", broker.address()));
+    assert!(report.contains("Metadata"), "{report}");
+    assert!(run("cost").contains("requires a login"));
+    // Only the metrics tell the command that.
+    assert!(run(&format!("cost {login}")).contains("has no bucket"));
 }
 
 /// `ottla serve` with the users of PLAIN. Returns its first line too.

@@ -1,14 +1,16 @@
 //! OAUTHBEARER: tokens that are signed by keys of a file or of an https address, and tokens without a signature.
 
 use crate::security::audit::Process;
-use crate::security::world::{Authority, Client, Identity};
+use crate::security::world::{AUTHORIZER, Authority, Client, Identity, http_get, wait_until};
+use crate::storage::world::World;
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ottla::{Broker, Builder};
 use ottla_auth::oauthbearer;
 use ottla_wire::Text;
-use ottla_wire::messages::{MetadataRequest, SaslAuthenticateResponse};
+use ottla_wire::messages::{MetadataRequest, SaslAuthenticateRequest, SaslAuthenticateResponse};
+use rustix::process::Signal;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
@@ -21,6 +23,7 @@ use std::thread::{self, sleep};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 const ISSUER: &str = "https://issuer.example";
+const REQUIRED_CLAIM: &str = "ottla.sasl.oauthbearer.required.claim";
 const REFUSAL: &[u8] = br#"{"status":"invalid_token"}"#;
 
 /// Signs tokens.
@@ -39,8 +42,12 @@ impl Issuer {
 
     /// A token of a user that ends in so many seconds.
     fn token(&self, user: &str, seconds: u64) -> String {
+        self.token_with("EdDSA", user, seconds)
+    }
+
+    fn token_with(&self, algorithm: &str, user: &str, seconds: u64) -> String {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-        let header = format!(r#"{{"alg":"EdDSA","kid":"{}"}}"#, self.1);
+        let header = format!(r#"{{"alg":"{algorithm}","kid":"{}"}}"#, self.1);
         let claims = format!(
             r#"{{"iss":"{ISSUER}","aud":"kafka","sub":"{user}","iat":{now},"exp":{}}}"#,
             now + seconds
@@ -58,6 +65,7 @@ fn builder(keys: &str) -> Builder {
         .set("sasl.oauthbearer.jwks.endpoint.url", keys)
         .set("sasl.oauthbearer.expected.issuer", ISSUER)
         .set("sasl.oauthbearer.expected.audience", "kafka")
+        .set(REQUIRED_CLAIM, "sub=alice")
 }
 
 fn file_url(path: &Path) -> String {
@@ -204,19 +212,115 @@ fn s_156_s_159_keys_by_https_are_read_again_when_a_token_names_an_unknown_one() 
     std::fs::write(&ca, format!("\u{feff}{text}")).unwrap();
     let trusting = builder(&url).set("ottla.sasl.oauthbearer.jwks.ca.location", ca.to_str().unwrap());
     let broker = trusting.start().unwrap();
-    assert_eq!(log_in(broker.address(), &old.token("alice", 600)).1.error_code, 0);
-    // The first token of the new key is refused, and has the keys read again. A key that is gone is not accepted.
+    let (mut open, answer) = log_in(broker.address(), &old.token("alice", 600));
+    assert_eq!(answer.error_code, 0);
+    // The first token of the new key waits for it. A key that is gone is not accepted, and its logins end.
     *keys.lock().unwrap() = new.keys();
-    let mut attempts = 0;
-    while log_in(broker.address(), &new.token("alice", 600)).1.error_code != 0 {
-        attempts += 1;
-        assert!(attempts < 50, "the new key is not accepted");
-    }
-    assert!(attempts > 0);
+    assert_eq!(log_in(broker.address(), &new.token("alice", 600)).1.error_code, 0);
+    assert!(open.try_call(&MetadataRequest::default(), 12).is_err());
     assert_eq!(log_in(broker.address(), &old.token("alice", 600)).1.error_code, 58);
     // An address with a certificate that is not trusted gives no keys.
     let broker = builder(&url).start().unwrap();
-    assert_eq!(log_in(broker.address(), &new.token("alice", 600)).1.error_code, 58);
+    assert_eq!(verdict(broker.address(), &new.token("alice", 600)), None);
+}
+
+/// Whether a token is accepted; none if the broker closes the connection instead.
+fn verdict(address: SocketAddr, token: &str) -> Option<bool> {
+    let mut client = Client::plain(address);
+    assert_eq!(client.handshake("OAUTHBEARER"), 0);
+    let auth_bytes = oauthbearer::initial_response(token).into();
+    let answer = client.try_call(&SaslAuthenticateRequest { auth_bytes, ..Default::default() }, 2).ok()?;
+    Some(answer.error_code == 0 && answer.auth_bytes.is_empty())
+}
+
+#[test]
+fn s_163_a_broker_without_keys_is_not_ready_and_refuses_no_token() {
+    let authority = Authority::new("web");
+    let folder = tempfile::tempdir().unwrap();
+    let ca = folder.path().join("ca.pem");
+    fs::write(&ca, authority.pem()).unwrap();
+    let issuer = Issuer::new("1");
+    let keys = Arc::new(Mutex::new("down for maintenance".to_owned()));
+    let address = publish(&authority.identity("issuer"), Arc::clone(&keys));
+    let builder = builder(&format!("https://{address}/keys")).http("127.0.0.1:0");
+    let broker =
+        builder.set("ottla.sasl.oauthbearer.jwks.ca.location", ca.to_str().unwrap()).start().unwrap();
+    let ready = http_get(&broker, "/ready");
+    assert!(ready.contains(" 503 ") && ready.contains("signing keys"), "{ready}");
+    assert_eq!(verdict(broker.address(), &issuer.token("alice", 600)), None);
+    *keys.lock().unwrap() = issuer.keys();
+    wait_until(|| http_get(&broker, "/ready").contains(" 200 "));
+    assert_eq!(verdict(broker.address(), &issuer.token("alice", 600)), Some(true));
+}
+
+#[test]
+fn s_163_a_deposed_leader_keeps_its_keys() {
+    let world = World::new();
+    let issuer = Issuer::new("1");
+    let authority = Authority::new("web");
+    fs::write(world.path("ca.pem"), authority.pem()).unwrap();
+    let keys = Arc::new(Mutex::new(issuer.keys()));
+    let provider = publish(&authority.identity("issuer"), Arc::clone(&keys));
+    let start = |address: SocketAddr| {
+        let settings = [
+            &format!("listeners=SASL_PLAINTEXT://{address}"),
+            "sasl.enabled.mechanisms=OAUTHBEARER",
+            &format!("sasl.oauthbearer.jwks.endpoint.url=https://{provider}/keys"),
+            "ottla.sasl.oauthbearer.jwks.ca.location=ca.pem",
+            &format!("sasl.oauthbearer.expected.issuer={ISSUER}"),
+            "sasl.oauthbearer.expected.audience=kafka",
+            &format!("authorizer.class.name={AUTHORIZER}"),
+        ];
+        world.serve(&format!("--bucket s3://events/s --set {}", settings.join(" --set ")))
+    };
+    let free_address = || TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = free_address();
+    let leader = start(address);
+    leader.signal(Signal::STOP);
+    let _successor = start(free_address());
+    *keys.lock().unwrap() = "down for maintenance".to_owned();
+
+    leader.signal(Signal::CONT);
+    wait_until(|| {
+        leader.log().contains("joined the cluster as a replica") && TcpStream::connect(address).is_ok()
+    });
+
+    assert_eq!(verdict(address, &issuer.token("alice", 600)), Some(true));
+}
+
+#[test]
+fn s_162_strangers_with_a_valid_token_get_no_access() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("keys.json");
+    let issuer = Issuer::new("1");
+    fs::write(&path, issuer.keys()).unwrap();
+    let broker = builder(&file_url(&path)).start().unwrap();
+    let verdicts = ["alice", "stranger"].map(|user| verdict(broker.address(), &issuer.token(user, 600)));
+    assert_eq!(verdicts, [Some(true), Some(false)]);
+
+    let without_claim = builder(&file_url(&path)).set(REQUIRED_CLAIM, "");
+    let with_acls = without_claim.clone().set("authorizer.class.name", AUTHORIZER);
+    for open in [without_claim, with_acls.clone().set("allow.everyone.if.no.acl.found", "true")] {
+        let refused = open.start().unwrap_err().to_string();
+        assert!(refused.contains("strangers") && refused.contains(REQUIRED_CLAIM), "{refused}");
+    }
+    let broker = with_acls.start().unwrap();
+    assert_eq!(verdict(broker.address(), &issuer.token("stranger", 600)), Some(true));
+}
+
+#[test]
+fn s_158_ed25519_has_two_names_in_tokens_and_in_keys() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("keys.json");
+    let issuer = Issuer::new("1");
+    for of_key in ["EdDSA", "Ed25519"] {
+        fs::write(&path, issuer.keys().replace(r#""kid""#, &format!(r#""alg":"{of_key}","kid""#))).unwrap();
+        let broker = builder(&file_url(&path)).start().unwrap();
+        for of_token in ["EdDSA", "Ed25519"] {
+            let token = issuer.token_with(of_token, "alice", 600);
+            assert_eq!(verdict(broker.address(), &token), Some(true), "{of_token} with {of_key}");
+        }
+    }
 }
 
 /// The lines of an HTTP request up to the empty one.
@@ -274,6 +378,7 @@ fn s_156_keys_of_another_host_come_by_http_with_the_setting_and_through_the_prox
         ("sasl.oauthbearer.expected.issuer", ISSUER),
         ("sasl.oauthbearer.expected.audience", "kafka"),
         ("ottla.sasl.oauthbearer.jwks.allow.http", "true"),
+        (REQUIRED_CLAIM, "sub=alice"),
     ];
     let variables = [("HTTP_PROXY", &*format!("http://user:hunter2@{proxy}")), ("NO_PROXY", "other.invalid")];
     let broker = Process::with_variables(&settings, &variables);

@@ -1,7 +1,9 @@
 //! The file with users of PLAIN.
 
+use crate::security::tokens::password;
 use crate::security::world::{Client, PLAIN_USERS, wait_until};
 use ottla::{Broker, Builder};
+use ottla_auth::scram::Mechanism;
 use ottla_wire::messages::CreateDelegationTokenRequest;
 use std::fs;
 use std::path::Path;
@@ -65,17 +67,25 @@ fn s_123_the_broker_does_not_start_with_a_missing_or_wrong_file() {
 }
 
 #[test]
-fn s_135_a_user_that_was_removed_from_the_file_gets_no_delegation_token() {
+fn s_135_a_user_that_was_removed_from_the_file_loses_its_connections_and_its_tokens() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("users");
     fs::write(&file, format!("carol = {HASH}\n")).unwrap();
-    let broker = builder(&file).set("delegation.token.secret.key", "key").start().unwrap();
+    let builder = builder(&file).set("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256");
+    let broker = builder.set("delegation.token.secret.key", "key").start().unwrap();
     let mut carol = Client::plain(broker.address());
     carol.log_in_plain("carol", "secret");
-    assert_eq!(carol.call(&CreateDelegationTokenRequest::default(), 3).error_code, 0);
+    let token = carol.call(&CreateDelegationTokenRequest::default(), 3);
+    let log_in_with_token = || {
+        Client::plain(broker.address())
+            .log_in_token(Mechanism::Sha256, &token.token_id, &password(&token))
+            .error_code
+    };
+    assert_eq!(log_in_with_token(), 0);
     fs::write(&file, "").unwrap();
     broker.reload_certificates();
-    assert_eq!(carol.call(&CreateDelegationTokenRequest::default(), 3).error_code, 64);
+    assert!(carol.try_call(&CreateDelegationTokenRequest::default(), 3).is_err());
+    assert_eq!(log_in_with_token(), 58);
 }
 
 #[test]

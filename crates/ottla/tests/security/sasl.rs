@@ -251,12 +251,13 @@ fn s_134_the_salt_of_an_unknown_user_survives_a_restart_and_differs_between_fold
 }
 
 #[test]
-fn s_135_a_replaced_credential_ends_logins_in_progress_and_on_request_connections() {
+fn s_135_a_replaced_credential_ends_logins_in_progress_and_by_default_connections() {
     let mechanism = Mechanism::Sha256;
     for closes in [false, true] {
         let folder = tempfile::tempdir().unwrap();
         let builder = builder(Broker::on_folder(folder.path()));
-        let broker = builder.set("ottla.sasl.close.revoked", closes.to_string()).start().unwrap();
+        let builder = if closes { builder } else { builder.set("ottla.sasl.close.revoked", "false") };
+        let broker = builder.start().unwrap();
         let mut admin = Client::plain(broker.address());
         let first_password = store_user(mechanism, "bob", "old");
         admin.call(&first_password, 0);

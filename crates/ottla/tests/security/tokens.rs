@@ -29,7 +29,7 @@ fn create(client: &mut Client) -> CreateDelegationTokenResponse {
     client.call(&CreateDelegationTokenRequest { max_lifetime_ms: -1, ..Default::default() }, 3)
 }
 
-fn password(token: &CreateDelegationTokenResponse) -> String {
+pub(super) fn password(token: &CreateDelegationTokenResponse) -> String {
     let password = delegation_token::password(&Secret::new(token.hmac.to_vec()));
     String::from_utf8(password.bytes().to_vec()).unwrap()
 }
@@ -166,14 +166,14 @@ fn s_171_tokens_survive_a_restart_and_end_with_the_key() {
     assert_eq!(log_in(&broker), 58);
 }
 
-fn delete_credential(admin: &mut Client, user: &str, mechanism: i8) {
+pub(super) fn delete_credential(admin: &mut Client, user: &str, mechanism: i8) {
     let deletions = vec![ScramCredentialDeletion { name: user.into(), mechanism, ..Default::default() }];
     let deleted = admin.call(&AlterUserScramCredentialsRequest { deletions, ..Default::default() }, 0);
     assert_eq!(deleted.results[0].error_code, 0);
 }
 
 #[test]
-fn s_135_the_tokens_of_a_deleted_user_end_and_its_connection_gets_no_more() {
+fn s_135_the_tokens_of_a_deleted_user_end_and_so_does_its_connection() {
     let folder = tempfile::tempdir().unwrap();
     let broker = builder(Broker::on_folder(folder.path())).start().unwrap();
     let sasl = broker.addresses()[1].1;
@@ -194,13 +194,12 @@ fn s_135_the_tokens_of_a_deleted_user_end_and_its_connection_gets_no_more() {
     // The user remains while it has a credential, also with a new password.
     delete_credential(&mut admin, "bob", 1);
     admin.call(&store_user(Mechanism::Sha512, "bob", "new secret"), 0);
+    let mut bob = Client::plain(sasl);
+    assert_eq!(bob.log_in_scram(Mechanism::Sha512, "bob", "new secret").error_code, 0);
     assert_eq!(described(&mut bob, None).len(), 4);
 
     delete_credential(&mut admin, "bob", 2);
-    assert_eq!(create(&mut bob).error_code, 64);
-    let renew = RenewDelegationTokenRequest { hmac: of_admin.hmac.clone(), ..Default::default() };
-    assert_eq!(bob.call(&renew, 2).error_code, 64);
-    assert_eq!(bob.call(&DescribeDelegationTokenRequest::default(), 3).error_code, 64);
+    assert!(bob.try_call(&CreateDelegationTokenRequest::default(), 3).is_err());
     let check = |sasl| {
         let log_in = |token: &CreateDelegationTokenResponse| {
             Client::plain(sasl).log_in_token(Mechanism::Sha256, &token.token_id, &password(token)).error_code

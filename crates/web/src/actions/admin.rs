@@ -70,9 +70,11 @@ impl AdminAction {
     pub(super) fn consequence(self) -> &'static str {
         match self {
             AdminAction::AddUser => "The user can log in immediately and do whatever the ACLs allow.",
-            AdminAction::ChangePassword => "Clients will need the new password the next time they log in.",
+            AdminAction::ChangePassword => {
+                "The old password stops working. By default, this also disconnects the clients that logged in with it."
+            }
             AdminAction::DeleteUser => {
-                "The user will no longer be able to log in. The user's ACLs and quotas are kept."
+                "The user's clients are disconnected and can no longer log in. The user's ACLs and quotas are kept."
             }
             AdminAction::AddAcl => {
                 "The ACLs take effect immediately. A DENY overrides every ALLOW, including your own."

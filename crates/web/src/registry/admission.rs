@@ -6,10 +6,10 @@
 
 use super::error::{ApiError, FORBIDDEN, UNAUTHORIZED};
 use crate::App;
-use crate::guard::{check_host_name, check_same_origin};
+use crate::guard::{check_host_name, check_same_origin, is_from_browser};
 use crate::peer::Peer;
+use axum::http::header;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, header};
 use ottla_broker::{Channel, LocalUser};
 
 /// Where a request has arrived.
@@ -34,7 +34,7 @@ pub(super) enum User {
 /// Checks a request, and finds its user.
 pub(super) async fn admit(app: &App, entrance: Entrance, parts: &mut Parts) -> Result<User, ApiError> {
     let is_local_console = entrance == Entrance::Console && app.address.ip().is_loopback();
-    let is_browser = is_browser(&parts.headers);
+    let is_browser = is_from_browser(&parts.headers);
     if is_local_console || is_browser {
         check_host_name(app, &parts.headers)?;
     }
@@ -53,15 +53,6 @@ pub(super) async fn admit(app: &App, entrance: Entrance, parts: &mut Parts) -> R
         return log_in(app, entrance, parts).await;
     }
     Ok(User::Unlimited(can_change.then(|| LocalUser::anonymous(&app.broker, Peer::of(parts).address))))
-}
-
-/// A page that reads from its own origin without TLS sends only the name of the browser's engine.
-fn is_browser(headers: &HeaderMap) -> bool {
-    let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok()).unwrap_or_default();
-    headers.contains_key(header::ORIGIN)
-        || headers.contains_key("sec-fetch-site")
-        || agent.contains("AppleWebKit/")
-        || agent.contains("Gecko/")
 }
 
 async fn log_in(app: &App, entrance: Entrance, parts: &Parts) -> Result<User, ApiError> {

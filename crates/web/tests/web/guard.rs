@@ -37,6 +37,17 @@ async fn programs_may_use_any_name_once_the_network_may_ask() {
 }
 
 #[tokio::test]
+async fn a_browser_gets_no_metrics_under_the_name_of_another_site() {
+    let world = World::listening_at("0.0.0.0:9080").await;
+    for (host, expected) in [("other.example:9080", 421), ("localhost:9080", 200)] {
+        let request = Request::builder().uri("/metrics").header(header::HOST, host);
+        let request =
+            request.header(header::USER_AGENT, "Mozilla/5.0 (X11; Linux) Gecko/20100101 Firefox/140.0");
+        assert_eq!(world.send(request.body(Body::empty()).unwrap()).await.status, expected, "{host}");
+    }
+}
+
+#[tokio::test]
 async fn only_reading_is_allowed_but_for_aborts() {
     let world = World::new().await;
     for path in ["/", "/topics", "/api/v1/topics", "/metrics", "/transaction", "/api/v1/transaction/abort"] {

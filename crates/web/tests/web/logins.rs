@@ -15,6 +15,10 @@ use ottla_wire::messages::create_acls_request::AclCreation;
 const ALICE: [(&str, &str); 2] = [("user", "alice"), ("password", "alice-secret")];
 const SCRAM: (&str, &str) = ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256");
 
+fn failed_logins(world: &World) -> u64 {
+    world.context.listeners().iter().map(|listener| listener.metrics().failed_authentications.get()).sum()
+}
+
 async fn set_password(world: &World, user: &str, password: &str) {
     let salted = Mechanism::Sha256.salted_password(&Secret::new(password), b"salt of a test", 4096);
     let upsertions = vec![ScramCredentialUpsertion {
@@ -94,16 +98,15 @@ async fn a_failure_does_not_tell_whether_the_user_exists() {
         matches!(answers[..], [(StatusCode::UNAUTHORIZED, _, StatusCode::UNAUTHORIZED, _)]),
         "{answers:?}"
     );
-    assert_eq!(world.metric(r#"ottla_failed_authentication_total{listener="SASL_PLAINTEXT"}"#).await, 8.0);
+    assert_eq!(failed_logins(&world), 8);
 }
 
 #[tokio::test]
 async fn a_failure_is_delayed_and_holds_up_the_next_attempt_of_its_address() {
     let world = secured(&[("connection.failed.authentication.delay.ms", "60000")]).await;
-    let failures = || world.metric(r#"ottla_failed_authentication_total{listener="SASL_PLAINTEXT"}"#);
     let guesser = Visitor::new(&world).with_basic("alice", "wrong");
     let counted = async {
-        while failures().await < 1.0 {
+        while failed_logins(&world) < 1 {
             tokio::task::yield_now().await;
         }
     };
@@ -114,7 +117,7 @@ async fn a_failure_is_delayed_and_holds_up_the_next_attempt_of_its_address() {
     // The client has left, and its turn lasts.
     let next = tokio::time::timeout(std::time::Duration::from_millis(200), guesser.get("/topics")).await;
     assert!(next.is_err());
-    assert_eq!(failures().await, 1.0);
+    assert_eq!(failed_logins(&world), 1);
 }
 
 #[tokio::test]
@@ -190,7 +193,55 @@ async fn s_17_credentials_from_the_network_need_tls_or_a_setting() {
             "a challenge would ask for the password"
         );
     }
-    assert_eq!([remote.status("/metrics").await, remote.status("/ready").await], [200, 200]);
+    assert_eq!([remote.status("/metrics").await, remote.status("/ready").await], [403, 200]);
+}
+
+#[tokio::test]
+async fn s_17_the_users_of_a_loopback_listener_count_only_on_this_machine() {
+    let world = secured(&[("ottla.http.login.listeners", "")]).await;
+    let session = Visitor::logged_in(&world, "admin").await;
+    let script = Visitor::new(&world).with_basic("admin", "admin-secret");
+    for mut visitor in [session, script] {
+        visitor.peer.has_tls = true;
+        for path in ["/api/v1/topics", "/registry/subjects"] {
+            assert_eq!(visitor.status(path).await, 200, "{path}");
+            assert_eq!(visitor.clone().at(REMOTE).status(path).await, 401, "{path}");
+            assert_eq!(
+                visitor.clone().with("x-forwarded-for", "192.0.2.7").status(path).await,
+                401,
+                "{path}"
+            );
+        }
+    }
+    let mut remote = Visitor::new(&world).at(REMOTE);
+    remote.peer.has_tls = true;
+    let refused = remote.post("/login", &ALICE).await;
+    assert!(
+        refused.status == StatusCode::UNAUTHORIZED && refused.text.contains("ottla.http.login.listeners")
+    );
+}
+
+#[tokio::test]
+async fn the_name_of_an_existing_user_is_not_added_and_the_own_user_is_not_deleted() {
+    let world = secured(&[SCRAM, ("super.users", "User:ANONYMOUS;User:carol")]).await;
+    set_password(&world, "carol", "secret").await;
+    let carol = Visitor::new(&world).log_in("carol", "secret").await;
+    // The second one is a user of PLAIN.
+    for name in ["carol", "admin"] {
+        let refused =
+            carol.post("/actions/add-user", &[("name", name), ("mechanism", "SCRAM-SHA-512")]).await;
+        assert!(refused.status == StatusCode::CONFLICT && refused.text.contains("already exists"), "{name}");
+    }
+    assert_eq!(carol.status("/actions/delete-user?user=carol").await, 409);
+
+    // Confirmations that were shown before the user was added or deleted.
+    for (name, is_new, expected) in [("carol", true, 409), ("deleted", false, 404)] {
+        let credentials = serde_json::json!([{ "mechanism": "SCRAM-SHA-512", "iterations": 4096 }]);
+        let change = serde_json::json!({ "user": name, "credentials": credentials, "is_new": is_new });
+        let change = serde_json::json!({ "admin": { "user": { "set_password": change } } }).to_string();
+        let form = [("change", &*change), ("password", "other"), ("repeated", "other")];
+        assert_eq!(carol.post("/actions/apply", &form).await.status, expected, "{name}");
+    }
 }
 
 #[tokio::test]
@@ -235,7 +286,7 @@ async fn a_secured_broker_without_users_shows_nothing_and_names_the_setting() {
                 answer.status == StatusCode::FORBIDDEN && answer.text.contains("ottla.http.anonymous.read")
             );
         }
-        assert_eq!(visitor.status("/metrics").await, 200);
+        assert_eq!(visitor.status("/metrics").await, 403);
     }
 }
 
@@ -263,6 +314,7 @@ async fn a_browser_on_another_machine_is_sent_to_the_same_address_with_tls() {
     let identity = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let world = secured(&[
         ("listeners", "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0"),
+        ("ottla.http.login.listeners", "sasl_ssl"),
         ("ssl.keystore.key", &identity.signing_key.serialize_pem()),
         ("ssl.keystore.certificate.chain", &identity.cert.pem()),
     ])

@@ -151,8 +151,8 @@ fn paths(is_wanted: impl Fn(Right) -> bool) -> String {
 #[test]
 fn these_routes_and_no_others_need_no_right() {
     assert_eq!(
-        paths(|right| matches!(right, Right::Public | Right::Metrics)),
-        "/health /ready /metrics /style.css /site.css /site.js /console.js /icon.svg /login"
+        paths(|right| right == Right::Public),
+        "/health /ready /style.css /site.css /site.js /console.js /icon.svg /login"
     );
     assert_eq!(
         paths(|right| right == Right::Login),
@@ -171,7 +171,7 @@ async fn s_17_every_route_refuses_a_request_without_a_login() {
     let script = Visitor::new(&world);
     let guessed = Visitor::new(&world).with_basic("admin", "wrong");
     let browser = Visitor::new(&world).with("accept", "text/html").with("cookie", "ottla-session-9080=0");
-    for route in all_routes().iter().filter(|route| !matches!(route.right, Right::Public | Right::Metrics)) {
+    for route in all_routes().iter().filter(|route| route.right != Right::Public) {
         let address = address(route, HIDDEN);
         let head = (route.method == Method::GET).then_some(Method::HEAD);
         for method in head.into_iter().chain([route.method.clone()]) {
@@ -194,7 +194,7 @@ async fn s_17_every_route_refuses_a_user_without_rights() {
     let admin = Visitor::logged_in(&world, "admin").await;
     let eve = Visitor::logged_in(&world, "eve").await;
     let before = admin.json("/topics/classified").await["partitions"][0]["end"].clone();
-    let needs_right = |route: &&Route| !matches!(route.right, Right::Public | Right::Metrics | Right::Login);
+    let needs_right = |route: &&Route| !matches!(route.right, Right::Public | Right::Login);
     for route in all_routes().iter().filter(needs_right) {
         if route.right == Right::Filtered {
             let page = eve.get(&route.path).await;
@@ -229,10 +229,7 @@ async fn no_page_of_a_user_names_what_the_user_may_not_describe() {
     let alice = Visitor::logged_in(&world, "alice").await;
     let mut named_to_admin = Vec::new();
     let reset = [("to", "earliest")];
-    for route in all_routes()
-        .iter()
-        .filter(|route| !matches!(route.right, Right::Public | Right::Metrics | Right::Login))
-    {
+    for route in all_routes().iter().filter(|route| !matches!(route.right, Right::Public | Right::Login)) {
         for address in OWN.map(|name| address(route, name)) {
             let page = alice.send(route.method.clone(), &address, &reset).await.text;
             assert!(!page.contains(HIDDEN), "{address}: {page}");

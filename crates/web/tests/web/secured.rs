@@ -19,7 +19,9 @@ pub(crate) const LOCAL: &str = "127.0.0.1:50000";
 pub(crate) const REMOTE: &str = "192.0.2.7:50000";
 
 /// The client of the world is anonymous and a super user. An HTTP request without a login must not be taken for it.
-const SETTINGS: [(&str, &str); 6] = [
+const SETTINGS: [(&str, &str); 7] = [
+    // The listeners are on loopback, and some visitors are not.
+    ("ottla.http.login.listeners", "plaintext,sasl_plaintext"),
     ("listeners", "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"),
     ("sasl.enabled.mechanisms", "PLAIN"),
     (

@@ -99,6 +99,8 @@ fn configure(node: &mut Node, keys: &str) {
         ("sasl.oauthbearer.jwks.endpoint.url", keys),
         ("sasl.oauthbearer.expected.issuer", "idp"),
         ("sasl.oauthbearer.expected.audience", "kafka,second"),
+        // Ottla does not admit every client of a provider unless it is told to. Kafka ignores this key.
+        ("ottla.sasl.oauthbearer.required.claim", "iss=idp"),
     ]);
 }
 

@@ -33,7 +33,7 @@ impl Leader {
         let listener = Arc::new(Listener { login: None, ..Listener::clone(&served.listener) });
         request.respond(&mut stream, &EnvelopeResponse::default()).await?;
 
-        let info = ConnectionInfo { number, peer: client.address, certificate_name: None };
+        let info = ConnectionInfo { number, peer: client.address, certificate: None };
         let dispatch = Arc::new(Dispatch::new(Arc::clone(context), listener).for_client(client));
         let (source, sink) = tokio::io::split(stream);
         let limits = Arc::new(context.limits.clone());

@@ -54,7 +54,7 @@ impl ListenerConfig {
             mechanisms,
             max_receive: usize::try_from(number("sasl.server.max.receive.size")).unwrap_or(usize::MAX),
             failure_delay: Duration::from_millis(number("connection.failed.authentication.delay.ms")),
-            closes_revoked: value("ottla.sasl.close.revoked").trim().eq_ignore_ascii_case("true"),
+            ends_with_password: value("ottla.sasl.close.revoked").trim().eq_ignore_ascii_case("true"),
         })
     }
 

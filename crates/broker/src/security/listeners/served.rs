@@ -41,6 +41,23 @@ impl ServedListener {
         self.tls.as_ref()?.expiry()
     }
 
+    /// Fails with the reason while the listener lacks the keys to judge tokens (S-163).
+    pub(crate) fn check_ready(&self) -> Result<(), String> {
+        let verifier = self.listener.login.as_ref().and_then(|login| login.tokens.as_ref());
+        verifier.map_or(Ok(()), |verifier| verifier.check_ready())
+    }
+
+    /// Whether this user has a password for PLAIN here.
+    pub fn has_plain_user(&self, name: &str) -> bool {
+        self.listener.login.as_ref().is_some_and(|login| login.plain_users.current().contains(name))
+    }
+
+    /// Whether this user could log in here without a SCRAM credential.
+    pub(crate) fn may_have_user(&self, name: &str) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.names_clients())
+            || self.listener.login.as_ref().is_some_and(|login| login.may_have_user(name))
+    }
+
     /// Whether [`ServedListener::reload`] has anything to read.
     pub(crate) fn has_files(&self) -> bool {
         self.tls.is_some() || self.listener.login.as_ref().is_some_and(|login| login.plain_users.has_file())

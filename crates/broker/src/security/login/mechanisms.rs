@@ -1,8 +1,7 @@
 //! One step of a SASL exchange: checks a client's token with the credentials of the broker.
 
-use super::plain_users::LivePlainUsers;
-use crate::host::LiveAccess;
-use crate::security::crypto::TokenVerifier;
+use super::credential::{Accounts, LoginCredential};
+use super::options::{LoginOptions, SaslMechanism, stored_mechanism};
 use bytes::Bytes;
 use ottla_auth::oauthbearer::{self, ClientMessage, MessageError};
 use ottla_auth::plain::PlainUsers;
@@ -11,81 +10,16 @@ use ottla_auth::scram::{
     ServerExchange,
 };
 use ottla_auth::secret::Secret;
-use ottla_types::record::{DelegationToken, ScramCredential, ScramMechanism};
-use std::collections::BTreeMap;
+use ottla_types::record::{ScramCredential, ScramMechanism};
 use std::fmt::Display;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The longest first message of SCRAM. The exchange keeps it, outside the memory budget of requests.
 const MAX_CLIENT_FIRST_BYTES: usize = 2048;
 
-/// A SASL mechanism that is served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum SaslMechanism {
-    Plain,
-    Scram(Scram),
-    OauthBearer,
-}
-
-impl SaslMechanism {
-    /// All mechanisms.
-    pub(crate) const ALL: [SaslMechanism; 4] = [
-        SaslMechanism::Plain,
-        SaslMechanism::Scram(Scram::Sha256),
-        SaslMechanism::Scram(Scram::Sha512),
-        SaslMechanism::OauthBearer,
-    ];
-
-    /// The name in SASL.
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            SaslMechanism::Plain => "PLAIN",
-            SaslMechanism::Scram(scram) => scram.name(),
-            SaslMechanism::OauthBearer => "OAUTHBEARER",
-        }
-    }
-}
-
-/// How clients of one listener authenticate.
-#[derive(Clone, Debug)]
-pub(crate) struct LoginOptions {
-    /// The mechanisms, each with the time after which a client has to authenticate again, if it has to
-    /// (`connections.max.reauth.ms`).
-    pub(crate) mechanisms: BTreeMap<SaslMechanism, Option<Duration>>,
-    /// The users of PLAIN.
-    pub(crate) plain_users: Arc<LivePlainUsers>,
-    /// Judges the tokens of OAUTHBEARER, if it is enabled.
-    pub(crate) tokens: Option<Arc<dyn TokenVerifier>>,
-    /// `sasl.server.max.receive.size`, in bytes.
-    pub(crate) max_receive: usize,
-    /// `connection.failed.authentication.delay.ms`.
-    pub(crate) failure_delay: Duration,
-    /// `ottla.sasl.close.revoked` (S-135).
-    pub(crate) closes_revoked: bool,
-}
-
-impl LoginOptions {
-    /// Whether a mechanism has a list of users, and this user is not in it.
-    pub(crate) fn lacks_user(&self, mechanism: SaslMechanism, user: &str, access: &LiveAccess) -> bool {
-        match mechanism {
-            SaslMechanism::Plain => !self.plain_users.current().contains(user),
-            SaslMechanism::Scram(scram) => access.scram_credential(user, stored_mechanism(scram)).is_none(),
-            SaslMechanism::OauthBearer => false,
-        }
-    }
-}
-
-fn stored_mechanism(scram: Scram) -> ScramMechanism {
-    match scram {
-        Scram::Sha256 => ScramMechanism::Sha256,
-        Scram::Sha512 => ScramMechanism::Sha512,
-    }
-}
-
 /// What a token is checked with, besides the options of the listener.
 pub(crate) struct TokenContext<'a> {
-    pub(crate) access: &'a LiveAccess,
+    pub(crate) accounts: &'a dyn Accounts,
     /// A random text for the nonce of SCRAM.
     pub(crate) nonce: &'a str,
     /// The salts of users that do not exist are derived from it. It must survive a restart, as real salts do (S-134).
@@ -98,26 +32,9 @@ pub(crate) struct TokenContext<'a> {
 #[derive(Debug)]
 pub(super) enum Exchange {
     /// The credential is none for a user that does not exist.
-    Scram(Box<ServerExchange>, Option<StoredCredential>),
+    Scram(Box<ServerExchange>, Option<LoginCredential>),
     /// The token of OAUTHBEARER was refused, which the client acknowledges (S-150).
     RefusedBearer,
-}
-
-/// A credential in the log.
-#[derive(Debug)]
-pub(super) enum StoredCredential {
-    User(Box<ScramCredential>),
-    DelegationToken(Box<DelegationToken>),
-}
-
-impl StoredCredential {
-    /// Whether it was deleted or replaced after it was read.
-    pub(super) fn is_revoked(&self, access: &LiveAccess) -> bool {
-        match self {
-            StoredCredential::User(credential) => !access.is_current(credential),
-            StoredCredential::DelegationToken(token) => !access.tokens().exists(&token.id),
-        }
-    }
 }
 
 /// The result of a token that does not end the connection.
@@ -132,7 +49,7 @@ pub(super) enum Progress {
 pub(super) struct LoginSuccess {
     /// As `Type:name`.
     pub(super) principal: String,
-    pub(super) credential: Option<StoredCredential>,
+    pub(super) credential: Option<LoginCredential>,
     /// The last token of the broker.
     pub(super) last_token: Vec<u8>,
     /// The remaining lifetime of the credential, if it expires.
@@ -191,7 +108,7 @@ pub(super) fn step(
         (SaslMechanism::Scram(scram), None) => scram_first(scram, token, context),
         (SaslMechanism::OauthBearer, None) => bearer(options, token, context),
         (_, Some(Exchange::Scram(exchange, credential))) => {
-            scram_final(*exchange, credential, token, context)
+            scram_final(options, *exchange, credential, token, context)
         }
         (_, Some(Exchange::RefusedBearer)) => {
             let is_public = token == oauthbearer::ACKNOWLEDGEMENT;
@@ -207,7 +124,11 @@ fn plain(users: &PlainUsers, token: &[u8]) -> Result<Progress, LoginFailure> {
         let user = if let [_, user, _] = parts[..] { user } else { &[] };
         LoginFailure::public(&String::from_utf8_lossy(user), error)
     })?;
-    Ok(Progress::Success(LoginSuccess::of_user(&user)))
+    let password_digest =
+        users.digest_of(&user).ok_or_else(|| LoginFailure::private(&user, "the user has no password"))?;
+    let success = LoginSuccess::of_user(&user);
+    let credential = Some(LoginCredential::Plain { user, password_digest });
+    Ok(Progress::Success(LoginSuccess { credential, ..success }))
 }
 
 fn scram_first(scram: Scram, token: &[u8], context: &TokenContext<'_>) -> Result<Progress, LoginFailure> {
@@ -217,15 +138,15 @@ fn scram_first(scram: Scram, token: &[u8], context: &TokenContext<'_>) -> Result
     let first = ClientFirst::parse(token).map_err(|error| LoginFailure::of_scram("", &error))?;
     let mechanism = stored_mechanism(scram);
     let found = if first.is_token {
-        let found = context.access.tokens().login(&first.user, scram);
-        found.map(|(token, keys)| (keys, StoredCredential::DelegationToken(Box::new(token))))
+        let found = context.accounts.access().tokens().login(&first.user, scram);
+        found.map(|(token, keys)| (keys, LoginCredential::DelegationToken(Box::new(token))))
     } else {
-        let found = context.access.scram_credential(&first.user, mechanism);
+        let found = context.accounts.access().scram_credential(&first.user, mechanism);
         let stored = found.unwrap_or_else(|| placeholder(scram, mechanism));
-        Some((scram_keys(&stored), StoredCredential::User(Box::new(stored))))
+        Some((scram_keys(&stored), LoginCredential::Scram(Box::new(stored))))
     };
     let (keys, stored) = found.unzip();
-    let usual = context.access.usual_iterations(mechanism).filter(|_| !first.is_token);
+    let usual = context.accounts.access().usual_iterations(mechanism).filter(|_| !first.is_token);
     let iterations = usual.and_then(|count| u32::try_from(count).ok()).unwrap_or(MIN_ITERATIONS);
     let decoy = Decoy { secret: context.decoy_secret, iterations };
     let (exchange, challenge) = ServerExchange::begin(first, scram, keys, context.nonce, decoy);
@@ -256,19 +177,20 @@ fn scram_keys(stored: &ScramCredential) -> Credential {
 }
 
 fn scram_final(
+    options: &LoginOptions,
     exchange: ServerExchange,
-    credential: Option<StoredCredential>,
+    credential: Option<LoginCredential>,
     token: &[u8],
     context: &TokenContext<'_>,
 ) -> Result<Progress, LoginFailure> {
     let user = exchange.first().user.clone();
     let last_token = exchange.finish(token).map_err(|error| LoginFailure::of_scram(&user, &error))?;
     // A client can wait between its two messages (S-01).
-    if credential.as_ref().is_none_or(|credential| credential.is_revoked(context.access)) {
+    if credential.as_ref().is_none_or(|credential| credential.is_revoked(options, context.accounts, true)) {
         return Err(LoginFailure::private(&user, "the credential was revoked during login"));
     }
     let mut success = LoginSuccess { credential, last_token, ..LoginSuccess::of_user(&user) };
-    if let Some(StoredCredential::DelegationToken(token)) = &success.credential {
+    if let Some(LoginCredential::DelegationToken(token)) = &success.credential {
         success.principal.clone_from(&token.owner);
         success.lifetime = Some(remaining(&user, token.expires.0 as f64 / 1000.0, context)?);
     }
@@ -295,7 +217,8 @@ fn bearer(
         return Err(LoginFailure::public(&accepted.subject, why));
     }
     let lifetime = Some(remaining(&accepted.subject, accepted.expires, context)?);
-    Ok(Progress::Success(LoginSuccess { lifetime, ..LoginSuccess::of_user(&accepted.subject) }))
+    let credential = accepted.signer.map(LoginCredential::SigningKey);
+    Ok(Progress::Success(LoginSuccess { lifetime, credential, ..LoginSuccess::of_user(&accepted.subject) }))
 }
 
 /// The time until a token expires. Less than a millisecond would reach the client as 0, which means no limit (S-119).

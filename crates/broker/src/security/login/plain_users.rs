@@ -49,13 +49,8 @@ impl LivePlainUsers {
         Ok(LivePlainUsers { current: RwLock::new(Arc::new(file.users(text)?)), file: Some(file) })
     }
 
-    pub(super) fn current(&self) -> Arc<PlainUsers> {
+    pub(crate) fn current(&self) -> Arc<PlainUsers> {
         Arc::clone(&self.current.read())
-    }
-
-    /// The digest of a user's password. It differs after the password has changed.
-    pub(crate) fn digest_of(&self, user: &str) -> Option<[u8; 32]> {
-        self.current().digest_of(user)
     }
 
     pub(crate) fn has_file(&self) -> bool {

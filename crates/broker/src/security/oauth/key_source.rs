@@ -10,13 +10,16 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
+use tokio::sync::watch;
 
 /// Operators set log levels by this name, so it does not follow the path of the module.
 const LOGGER: &str = "ottla_broker::oauth::key_source";
 /// How often a file is looked at.
 const FILE_INTERVAL: Duration = Duration::from_secs(10);
 /// Unknown keys lead to one request in this time, also if several clients name them (S-159).
-const DEMAND_PAUSE: Duration = Duration::from_secs(60);
+const DEMAND_PAUSE: Duration = Duration::from_secs(5);
+/// How long a login waits for the keys. Java clients give up on a connection after ten seconds.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The keys of those who sign tokens, which a thread keeps up to date until this is dropped.
 #[derive(Debug)]
@@ -33,6 +36,17 @@ struct KeyState {
     keys: RwLock<Arc<KeySet>>,
     wanted: Mutex<Requests>,
     woken: Condvar,
+    last_read: watch::Sender<LastRead>,
+}
+
+/// The outcome of the latest attempt to read the keys.
+#[derive(Debug, Default)]
+struct LastRead {
+    began: Option<Instant>,
+    /// Why the endpoint gave no key set.
+    failure: Option<String>,
+    /// Whether this attempt or an earlier one got a key set.
+    is_loaded: bool,
 }
 
 #[derive(Debug, Default)]
@@ -60,6 +74,7 @@ impl KeySource {
             keys: RwLock::default(),
             wanted: Mutex::default(),
             woken: Condvar::new(),
+            last_read: watch::Sender::default(),
             endpoint,
         });
         // Taken before the read, so that a change during the read is noticed.
@@ -82,13 +97,24 @@ impl KeySource {
         Arc::clone(&self.shared.keys.read())
     }
 
-    /// Has the keys read again soon, unless that was asked for a short time ago.
-    pub(super) fn look_for_newer(&self) {
-        let mut wanted = self.shared.wanted();
-        if wanted.demanded.is_none_or(|demanded| demanded.elapsed() >= DEMAND_PAUSE) {
-            wanted.demanded = Some(Instant::now());
-            wanted.refresh = true;
-            self.shared.woken.notify_all();
+    /// Fails with the reason if no key set has been read yet.
+    pub(super) fn check_loaded(&self) -> Result<(), String> {
+        let last = self.shared.last_read.borrow();
+        last.failure.clone().filter(|_| !last.is_loaded).map_or(Ok(()), Err)
+    }
+
+    /// Waits for a read of the keys that begins after this call. An earlier one could miss a key that is new.
+    ///
+    /// # Errors
+    /// The read fails, or takes too long.
+    pub(super) async fn refresh(&self) -> Result<(), String> {
+        let asked = Instant::now();
+        self.shared.wanted().refresh = true;
+        self.shared.woken.notify_all();
+        let mut reads = self.shared.last_read.subscribe();
+        match tokio::time::timeout(REFRESH_TIMEOUT, reads.wait_for(|last| last.began >= Some(asked))).await {
+            Ok(Ok(last)) => last.failure.clone().map_or(Ok(()), Err),
+            _ => Err(format!("{} did not send the token signing keys in time", self.shared.endpoint.name())),
         }
     }
 }
@@ -131,37 +157,47 @@ impl KeyState {
     /// Waits for this long, or until keys are demanded, which is returned. None at the end.
     fn wait(&self, pause: Duration) -> Option<bool> {
         let idle = |wanted: &mut Requests| !wanted.stop && !wanted.refresh;
-        let waited = self.woken.wait_timeout_while(self.wanted(), pause, idle);
-        let (mut wanted, _) = waited;
+        let (mut wanted, _) = self.woken.wait_timeout_while(self.wanted(), pause, idle);
+        if wanted.refresh {
+            let rest =
+                wanted.demanded.map_or(Duration::ZERO, |last| DEMAND_PAUSE.saturating_sub(last.elapsed()));
+            (wanted, _) = self.woken.wait_timeout_while(wanted, rest, |wanted| !wanted.stop);
+            wanted.demanded = Some(Instant::now());
+        }
         if wanted.stop { None } else { Some(std::mem::take(&mut wanted.refresh)) }
     }
 
     /// Reads the keys. If there is no key set, the previous keys stay in force. A key set without usable keys
     /// revokes them (S-161).
     fn read(&self) -> Result<(), String> {
+        let began = Some(Instant::now());
         let parsed = self.endpoint.read().map(|text| KeySet::parse(&text));
-        let mut consequence = "the previous keys remain in effect";
-        if let Ok(Err(KeySetError::NoKey(_))) = parsed {
-            *self.keys.write() = Arc::default();
-            consequence = "all tokens are rejected";
-        }
-        match parsed.and_then(|keys| keys.map_err(|error| error.to_string())) {
+        let revokes_all = matches!(parsed, Ok(Err(KeySetError::NoKey(_))));
+        let from = self.endpoint.name();
+        let result = match parsed.and_then(|keys| keys.map_err(|error| error.to_string())) {
             Ok(keys) => {
-                tracing::info!(
-                    target: LOGGER,
-                    from = self.endpoint.name(),
-                    keys = keys.len(),
-                    "token signing keys loaded"
-                );
+                tracing::info!(target: LOGGER, from, keys = keys.len(), "token signing keys loaded");
                 *self.keys.write() = Arc::new(keys);
                 Ok(())
             }
-            Err(why) => {
-                let why = format!("cannot read the token signing keys from {}: {why}", self.endpoint.name());
-                tracing::error!(target: LOGGER, "{why}; {consequence}");
-                Err(why)
-            }
+            Err(why) => Err(format!("cannot read the token signing keys from {from}: {why}")),
+        };
+        if let Err(why) = &result {
+            let consequence = if revokes_all {
+                *self.keys.write() = Arc::default();
+                "all tokens are rejected"
+            } else if self.last_read.borrow().is_loaded {
+                "the previous keys remain in effect"
+            } else {
+                "the broker is not ready until it has them"
+            };
+            tracing::error!(target: LOGGER, "{why}; {consequence}");
         }
+        let failure = result.clone().err().filter(|_| !revokes_all);
+        self.last_read.send_modify(|last| {
+            *last = LastRead { began, is_loaded: last.is_loaded || failure.is_none(), failure };
+        });
+        result
     }
 }
 
@@ -177,8 +213,8 @@ mod tests {
 
     const KEY: &str = r#"{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}"#;
 
-    #[test]
-    fn s_161_a_set_that_cannot_be_read_leaves_the_one_before() {
+    #[tokio::test]
+    async fn s_161_a_set_that_cannot_be_read_leaves_the_one_before() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("keys.json");
         let write = |keys: &str| fs::write(&path, format!(r#"{{"keys":[{keys}]}}"#)).unwrap();
@@ -193,15 +229,7 @@ mod tests {
         assert!(source.shared.read().is_err());
         assert!(source.current().is_empty(), "the last key was revoked");
         write(&format!("{KEY},{KEY}"));
-        // A token with an unknown key has the file read at once, and then not again for a while.
-        source.look_for_newer();
-        let begun = Instant::now();
-        while source.current().len() != 2 {
-            assert!(begun.elapsed() < Duration::from_secs(30), "the new keys are not read");
-            thread::sleep(Duration::from_millis(5));
-        }
-        write(KEY);
-        source.look_for_newer();
-        assert!(!source.shared.wanted().refresh);
+        source.refresh().await.unwrap();
+        assert_eq!(source.current().len(), 2);
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::observe::log_limit::LogLimit;
 use crate::observe::loggers::AUDIT_TARGET;
+use crate::security::crypto::ClientCertificate;
 use ottla_auth::distinguished_name::subject_name;
 use ottla_auth::mapping_rules::MappingRules;
 use ottla_tls::Trust;
@@ -9,7 +10,8 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DistinguishedName, Error};
 use std::sync::Arc;
-use std::time::Instant;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 /// Whether clients present a certificate (`ssl.client.auth`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +37,8 @@ pub(super) fn client_name(rules: &MappingRules, certificate: &[u8]) -> Result<St
 /// Accepts a client that the truststore vouches for and that the rules give a name. It logs why it refuses one.
 #[derive(Debug)]
 pub(super) struct ClientVerifier {
+    /// Differs for each truststore that this process has loaded.
+    pub(super) id: u64,
     trust: Trust,
     required: Required,
     mapping_rules: Option<Arc<MappingRules>>,
@@ -47,7 +51,25 @@ impl ClientVerifier {
         required: Required,
         mapping_rules: Option<Arc<MappingRules>>,
     ) -> ClientVerifier {
-        ClientVerifier { trust, required, mapping_rules, refusals: LogLimit::default() }
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
+        ClientVerifier { id, trust, required, mapping_rules, refusals: LogLimit::default() }
+    }
+
+    /// Verifies the certificate of an open connection, once for each truststore. It uses the time of the handshake, so
+    /// that a reload does not disconnect a client whose certificate has merely expired since.
+    pub(super) fn trusts(&self, certificate: &ClientCertificate) -> bool {
+        if certificate.trusted_by.load(Ordering::Relaxed) == self.id {
+            return true;
+        }
+        let chain: Vec<_> = certificate.chain.iter().map(|der| CertificateDer::from(&der[..])).collect();
+        let Some((own, intermediates)) = chain.split_first() else { return false };
+        let presented = UnixTime::since_unix_epoch(Duration::from_secs(certificate.presented_seconds));
+        let is_trusted = self.verify_client_cert(own, intermediates, presented).is_ok();
+        if is_trusted {
+            certificate.trusted_by.store(self.id, Ordering::Relaxed);
+        }
+        is_trusted
     }
 
     fn refuse(&self, reason: &str, kind: CertificateError) -> Error {

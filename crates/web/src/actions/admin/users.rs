@@ -23,8 +23,15 @@ const MECHANISM_OPTIONS: &[(&str, &str)] =
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(in crate::actions) enum UserChange {
-    SetPassword { user: String, credentials: Vec<CredentialRow> },
-    Delete { user: String },
+    SetPassword {
+        user: String,
+        credentials: Vec<CredentialRow>,
+        #[serde(default)]
+        is_new: bool,
+    },
+    Delete {
+        user: String,
+    },
 }
 
 pub(super) fn fields() -> Vec<Field> {
@@ -41,30 +48,46 @@ pub(super) async fn propose_new(
     let name = form.text("name")?.trim();
     users::check_name(name).map_err(HttpError::bad_request)?;
     let mechanism = mechanism(form.text("mechanism")?)?.name().to_owned();
-    let known = admin::users(&request.user.local).await?;
-    let mut existing = known.iter().filter(|user| user.name == name).flat_map(|user| &user.credentials);
-    if existing.any(|credential| credential.mechanism == mechanism) {
-        let why = format!("user {name:?} already exists; change the password on the Users page");
-        return Err(HttpError::new(StatusCode::CONFLICT, why));
-    }
+    check_unused(request, name).await?;
     let credentials = vec![CredentialRow { mechanism, iterations: DEFAULT_ITERATIONS.cast_signed() }];
-    Ok(set_password(UserRow { name: name.to_owned(), credentials }))
+    Ok(set_password(UserRow { name: name.to_owned(), credentials }, true))
+}
+
+/// Another mechanism would give an existing account a second password.
+async fn check_unused(request: &PageRequest, name: &str) -> Result<(), HttpError> {
+    let why = if admin::users(&request.user.local).await?.iter().any(|user| user.name == name) {
+        format!("user {name:?} already exists; change the password on the Users page")
+    } else if request.app.broker.listeners().iter().any(|listener| listener.has_plain_user(name)) {
+        format!("user {name:?} already exists, with a password for PLAIN in the broker's configuration")
+    } else {
+        return Ok(());
+    };
+    Err(HttpError::new(StatusCode::CONFLICT, why))
+}
+
+/// This ensures that one user remains who may manage the others.
+fn check_not_own(caller: &LocalUser, name: &str) -> Result<(), HttpError> {
+    if caller.principal().strip_prefix("User:") == Some(name) {
+        return Err(HttpError::new(StatusCode::CONFLICT, users::OWN_DELETION));
+    }
+    Ok(())
 }
 
 /// All mechanisms of the user get the password, so that the old one ends.
 pub(super) async fn propose_password(request: &PageRequest) -> Result<(UserChange, ChangeTable), HttpError> {
-    find(&request.user.local, &request.text("user")).await.map(set_password)
+    find(&request.user.local, &request.text("user")).await.map(|user| set_password(user, false))
 }
 
 pub(super) async fn propose_deletion(request: &PageRequest) -> Result<(UserChange, ChangeTable), HttpError> {
     let user = find(&request.user.local, &request.text("user")).await?;
+    check_not_own(&request.user.local, &user.name)?;
     let table = table(&user);
     Ok((UserChange::Delete { user: user.name }, table))
 }
 
-fn set_password(user: UserRow) -> (UserChange, ChangeTable) {
+fn set_password(user: UserRow, is_new: bool) -> (UserChange, ChangeTable) {
     let table = table(&user);
-    (UserChange::SetPassword { user: user.name, credentials: user.credentials }, table)
+    (UserChange::SetPassword { user: user.name, credentials: user.credentials, is_new }, table)
 }
 
 fn table(user: &UserRow) -> ChangeTable {
@@ -93,17 +116,27 @@ impl UserChange {
     pub(super) async fn apply(&self, request: &PageRequest, form: &Form) -> Result<(), HttpError> {
         let caller = &request.user.local;
         match self {
-            UserChange::SetPassword { user, credentials } => {
+            UserChange::SetPassword { user, credentials, is_new } => {
                 // The request checks this too, but only after the password is hashed.
                 request.require(Right::Cluster(Operation::Alter), "")?;
                 if !(1..=MECHANISMS.len()).contains(&credentials.len()) {
                     return Err(HttpError::bad_request("a user must have one or two mechanisms"));
                 }
+                // The user may have been added, changed or deleted since the confirmation was shown.
+                let current;
+                let credentials = if *is_new {
+                    check_unused(request, user).await?;
+                    credentials
+                } else {
+                    current = find(caller, user).await?;
+                    &current.credentials
+                };
                 for credential in credentials {
                     alter(caller, upsertion(user.clone(), credential, password(form)?).await?).await?;
                 }
             }
             UserChange::Delete { user } => {
+                check_not_own(caller, user)?;
                 for credential in find(caller, user).await?.credentials {
                     alter(caller, users::delete(user, mechanism(&credential.mechanism)?)).await?;
                 }
