@@ -205,7 +205,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::History(command) => command.run(out),
             Command::Bucket(command) => command.run(out).await,
             Command::Wal(command) => command.run(out),
-            Command::Cost(command) => command.run(out),
+            Command::Cost(command) => command.run(out).await,
             Command::Apis(command) => command.run(out),
             Command::Errors(command) => command.run(out),
             Command::Explain(command) => command.run(out),

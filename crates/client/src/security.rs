@@ -143,6 +143,11 @@ impl Security {
         Some((user, login.password.bytes()))
     }
 
+    /// SASL's name of the mechanism of the login.
+    pub fn mechanism(&self) -> Option<&'static str> {
+        self.login.as_ref().map(Login::mechanism)
+    }
+
     pub(crate) fn login(&self) -> Option<&Login> {
         self.login.as_ref()
     }

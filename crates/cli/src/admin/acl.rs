@@ -1,5 +1,6 @@
 //! `ottla acl`: lists, adds and removes ACLs, and explains a decision with the broker's own index (S-403).
 
+mod explain;
 mod flags;
 mod requests;
 
@@ -8,14 +9,13 @@ use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use clap::{Args, Subcommand};
-use flags::{AclFlags, RESOURCES, ResourceFlags, parse_principal};
-use ottla_admin::acls::{Mistake, parse_operation};
-use ottla_core::acls::{Access, AclFilter, AclIndex, Decision, PatternFilter};
-use ottla_types::acl::{Acl, EVERY_PRINCIPAL, Operation};
-use ottla_types::record::AclsChanged;
+use explain::Explain;
+use flags::{AclFlags, ResourceFlags, parse_principal};
+use ottla_admin::acls::Mistake;
+use ottla_core::acls::{AclFilter, PatternFilter};
+use ottla_types::acl::{Acl, EVERY_PRINCIPAL};
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 /// List, add and remove ACLs, and explain why an operation is allowed or denied.
 #[derive(Args)]
@@ -54,21 +54,6 @@ struct List {
     resources: ResourceFlags,
 }
 
-#[derive(Args)]
-struct Explain {
-    /// The client's principal.
-    #[arg(long, value_name = "User:NAME", value_parser = parse_principal, requires = RESOURCES)]
-    principal: String,
-    /// The operation to check, such as read, write or describe.
-    #[arg(long, value_parser = parse_operation)]
-    operation: Operation,
-    /// The client's IP address, as the broker sees it.
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]
-    host: IpAddr,
-    #[command(flatten)]
-    resources: ResourceFlags,
-}
-
 impl AclCommand {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         let client = self.connect.client().await?;
@@ -94,7 +79,7 @@ impl AclCommand {
                 }
                 removed
             }
-            Command::Explain(explain) => return explain.run(requests::describe(&client).await?, json, out),
+            Command::Explain(explain) => return explain.run(&client, json, out).await,
         };
         if json {
             return Ok(out.json(&Value::Array(acls.iter().map(object).collect()))?);
@@ -121,59 +106,6 @@ impl List {
             .as_deref()
             .is_none_or(|principal| [principal, EVERY_PRINCIPAL].contains(&&*acl.principal))
             && (resources.is_empty() || filters.any(|filter| filter.selects(acl)))
-    }
-}
-
-impl Explain {
-    fn access(&self) -> Result<Access<'_>, Failure> {
-        let [(resource_type, resource_name)] = self.resources.all()[..] else {
-            return Err(Failure::new("explain takes exactly one resource"));
-        };
-        if self.operation == Operation::All {
-            return Err(Failure::new("no request requires the operation ALL")
-                .remedy("Specify a single operation, such as read."));
-        }
-        let host = self.host.to_canonical();
-        Ok(Access {
-            principal: &self.principal,
-            host,
-            operation: self.operation,
-            resource_type,
-            resource_name,
-        })
-    }
-
-    fn run(&self, acls: BTreeSet<Acl>, json: bool, out: &mut Out) -> Result<(), Failure> {
-        let access = self.access()?;
-        let mut index = AclIndex::default();
-        index.apply(&AclsChanged { removed: Vec::new(), added: acls.into_iter().collect() });
-        let decision = index.decide(&access);
-        let acl = index.deciding_acl(&access);
-        let verdict = match decision {
-            Decision::Allowed => "ALLOWED",
-            Decision::Denied => "DENIED",
-            Decision::NoAcl => "NO_ACL",
-        };
-        if json {
-            return Ok(
-                out.json(&serde_json::json!({ "decision": verdict, "acl": acl.as_ref().map(object) }))?
-            );
-        }
-        let Access { principal, host, operation, resource_type, resource_name } = access;
-        out.line(format!(
-            "{verdict}: {principal} from {host} {operation} on {resource_type}:{resource_name}"
-        ))?;
-        match acl {
-            Some(acl) => out.line(format!("Deciding ACL: {acl}"))?,
-            None if decision == Decision::Denied => {
-                out.line("The resource has ACLs, and none of them allows this.")?
-            }
-            None => out.line("The broker denies this unless allow.everyone.if.no.acl.found is true.")?,
-        }
-        if decision != Decision::Allowed {
-            out.line("A principal in super.users is allowed regardless of ACLs.")?;
-        }
-        Ok(())
     }
 }
 

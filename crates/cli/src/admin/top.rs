@@ -8,7 +8,7 @@ mod view;
 
 use crate::arguments::position::parse_duration_ms;
 use crate::connection::Connect;
-use crate::connection::metrics_page;
+use crate::connection::metrics_page::{self, MetricsPage};
 use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::signals::stop_signal;
@@ -43,6 +43,8 @@ pub(crate) struct Top {
     /// Measure one interval and print the result.
     #[arg(long)]
     once: bool,
+    #[arg(skip)]
+    page: Option<MetricsPage>,
 }
 
 fn interval(text: &str) -> Result<Duration, String> {
@@ -54,13 +56,15 @@ fn interval(text: &str) -> Result<Duration, String> {
 
 impl Top {
     pub(crate) async fn run(mut self, out: &mut Out) -> Result<(), Failure> {
-        let client = self.connect.client().await?;
+        let cluster = self.connect.access()?;
+        let client = cluster.client().await?;
         // With another Kafka port, port 9080 would probably belong to another broker.
         let default_host = client.bootstrap().first().and_then(|address| address.strip_suffix(":9092"));
         let is_local = |address: &String| address.starts_with("127.") || address.starts_with("localhost:");
         let of_environment =
             metrics_page::address_in_environment().filter(|_| client.bootstrap().iter().all(is_local));
-        self.http = self.http.or(of_environment).or(default_host.map(|host| format!("{host}:9080")));
+        let address = self.http.take().or(of_environment).or(default_host.map(|host| format!("{host}:9080")));
+        self.page = address.map(|address| MetricsPage::new(&address, &cluster.properties)).transpose()?;
         let first = self.sample(&client, Duration::ZERO).await?;
         if self.once || self.connect.is_json() || !io::stdout().is_terminal() {
             let second = self.sample(&client, self.interval).await?;
@@ -79,7 +83,7 @@ impl Top {
 
     async fn sample(&self, client: &Client, delay: Duration) -> Result<Sample, Failure> {
         sleep(delay).await;
-        Sample::take(client, self.http.clone()).await
+        Sample::take(client, self.page.as_ref()).await
     }
 
     async fn show(

@@ -1,5 +1,6 @@
 //! `ottla user`: the users that log in with SCRAM.
 
+mod applied;
 mod store;
 
 use crate::arguments::wal::WalFlags;
@@ -7,6 +8,7 @@ use crate::connection::Connect;
 use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::HiddenInput;
+use applied::AppliedPasswords;
 use clap::{Args, Subcommand, ValueEnum};
 use ottla_admin::users;
 use ottla_auth::scram::Mechanism;
@@ -55,7 +57,7 @@ enum UserCommand {
     List,
 }
 
-/// Store a user's SCRAM credential. Only keys derived from the password are stored.
+/// Add a SCRAM user, or replace its password. Only keys derived from the password are stored.
 #[derive(Args)]
 struct Add {
     /// Name of the user.
@@ -63,9 +65,13 @@ struct Add {
     /// File containing the password; if omitted, the password is read from standard input.
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// SASL mechanism that the user logs in with.
-    #[arg(long, value_enum, default_value_t = ScramName::ScramSha512)]
-    mechanism: ScramName,
+    /// Set the password only for this SASL mechanism [default: SCRAM-SHA-512, and SCRAM-SHA-256 if the user has it]
+    #[arg(long, value_enum)]
+    mechanism: Option<ScramName>,
+    /// Do nothing unless the password differs from the last one given with this flag. Use it with --data in a script
+    /// that runs before every start, so that the script undoes no later change or deletion of the user.
+    #[arg(long)]
+    if_changed: bool,
     /// Number of hash iterations. More iterations slow down an attacker who has stolen the data directory, but also
     /// slow down every login.
     #[arg(long, value_name = "N", default_value_t = users::DEFAULT_ITERATIONS, value_parser = clap::value_parser!(u32).range(4096..=16384))]
@@ -84,14 +90,7 @@ enum ScramName {
 impl User {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         let (document, text) = match &self.command {
-            UserCommand::Add(add) => {
-                let user = add.user()?;
-                self.open().await?.store(&user).await?;
-                let mechanism = user.mechanism.name();
-                let document =
-                    json!({ "user": user.name, "mechanism": mechanism, "iterations": user.iterations });
-                (document, format!("user {} can log in with {mechanism}", user.name))
-            }
+            UserCommand::Add(add) => self.add(add).await?,
             UserCommand::Delete { name } => {
                 let store = self.open().await?;
                 if !store.remove(name).await? {
@@ -107,6 +106,46 @@ impl User {
             }
         };
         Ok(if self.connect.is_json() { out.json(&document) } else { out.line(text) }?)
+    }
+
+    /// Returns the result as JSON and as text.
+    async fn add(&self, add: &Add) -> Result<(Value, String), Failure> {
+        let user = add.user()?;
+        if add.if_changed && self.data.is_none() {
+            return Err(Failure::usage("--if-changed requires --data"));
+        }
+        let store = self.open().await?;
+        let existing = store.mechanisms_of(&user.name).await?;
+        let mut applied =
+            self.data.as_deref().filter(|_| add.if_changed).map(AppliedPasswords::read).transpose()?;
+        // Without a record, as in a restored backup, an existing user may have a newer password than this one.
+        let is_kept =
+            applied.as_ref().is_some_and(|applied| applied.matches(&user).unwrap_or(!existing.is_empty()));
+        let others: Vec<_> = existing.into_iter().filter(|other| *other != user.mechanism).collect();
+        let mut mechanisms = vec![user.mechanism];
+        let mut text = format!("user {} can log in with {}", user.name, user.mechanism.name());
+        for other in others {
+            if add.mechanism.is_none() {
+                mechanisms.push(other);
+                text += &format!(" and {}", other.name());
+            } else {
+                text += &format!("; the password for {} is unchanged", other.name());
+            }
+        }
+        if !is_kept {
+            store.store(&user, mechanisms).await?;
+        }
+        if let Some(applied) = &mut applied {
+            applied.record(&user)?;
+        }
+        Ok(if is_kept {
+            (json!({ "user": user.name, "changed": false }), format!("user {} is unchanged", user.name))
+        } else {
+            (
+                json!({ "user": user.name, "mechanism": user.mechanism.name(), "iterations": user.iterations }),
+                text,
+            )
+        })
     }
 
     async fn open(&self) -> Result<UserStore, Failure> {
@@ -136,8 +175,8 @@ impl Add {
         users::check_name(&self.name).map_err(Failure::new)?;
         let password = self.password()?;
         let mechanism = match self.mechanism {
-            ScramName::ScramSha256 => Mechanism::Sha256,
-            ScramName::ScramSha512 => Mechanism::Sha512,
+            Some(ScramName::ScramSha256) => Mechanism::Sha256,
+            Some(ScramName::ScramSha512) | None => Mechanism::Sha512,
         };
         Ok(NewUser { name: self.name.clone(), mechanism, iterations: self.iterations, password })
     }

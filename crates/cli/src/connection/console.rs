@@ -1,4 +1,4 @@
-//! Reads the JSON of a broker's console, with the TLS and the login that the command has for Kafka's protocol.
+//! Reads the pages of a broker's console, with the TLS and the login that the command has for Kafka's protocol.
 
 use crate::failure::Failure;
 use ottla_client::{Properties, Security};
@@ -47,15 +47,10 @@ impl Console {
 
     /// The JSON of a page.
     pub(crate) async fn get(&self, page: &str, query: &[(&str, &str)]) -> Result<Value, Failure> {
-        let mut url = self.root.clone();
-        url.set_path(&format!("{}/api/v1{page}", self.root.path().trim_end_matches('/')));
+        let mut url = self.url(&format!("/api/v1{page}"));
         url.query_pairs_mut().extend_pairs(query);
-        let mut response = self.send(self.client.get(url.clone())).await?;
-        if asks_for_login(&response) {
-            response = self.send(self.with_login(self.client.get(url))?).await?;
-        }
-        let status = response.status();
-        let document = self.read(response).await?;
+        let (status, body) = self.fetch(url).await?;
+        let document: Option<Value> = body.and_then(|body| serde_json::from_slice(&body).ok());
         match (document, status) {
             (Some(document), StatusCode::OK) => Ok(document),
             (Some(document), _) if status != StatusCode::NOT_FOUND && document["error"].is_string() => Err(
@@ -64,6 +59,33 @@ impl Console {
             _ => Err(Failure::new(format!("{} has no page {page} ({status})", self.root))
                 .remedy("Point --http at the console of an Ottla broker of the same version.")),
         }
+    }
+
+    /// A page for programs that is not JSON.
+    pub(crate) async fn text(&self, path: &str) -> Result<String, Failure> {
+        let url = self.url(path);
+        match self.fetch(url.clone()).await? {
+            (StatusCode::OK, Some(body)) => Ok(String::from_utf8_lossy(&body).into_owned()),
+            (status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN), _) => Err(Failure::new(format!(
+                "{url} requires a login and permission ({status}); from another machine, a login needs TLS"
+            ))),
+            (status, _) => Err(Failure::new(format!("cannot read {url}: the status is {status}"))),
+        }
+    }
+
+    fn url(&self, path: &str) -> Url {
+        let mut url = self.root.clone();
+        url.set_path(&format!("{}{path}", self.root.path().trim_end_matches('/')));
+        url
+    }
+
+    /// Logs in if the console asks for that. Returns no body if it is too large.
+    async fn fetch(&self, url: Url) -> Result<(StatusCode, Option<Vec<u8>>), Failure> {
+        let mut response = self.send(self.client.get(url.clone())).await?;
+        if asks_for_login(&response) {
+            response = self.send(self.with_login(self.client.get(url))?).await?;
+        }
+        Ok((response.status(), read_body(response).await.map_err(|error| self.unreadable(&error))?))
     }
 
     fn with_login(&self, request: RequestBuilder) -> Result<RequestBuilder, Failure> {
@@ -90,22 +112,22 @@ impl Console {
         request.send().await.map_err(|error| self.unreadable(&error))
     }
 
-    /// None if the body is not JSON, or is too large.
-    async fn read(&self, mut response: Response) -> Result<Option<Value>, Failure> {
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(|error| self.unreadable(&error))? {
-            if body.len() + chunk.len() > LARGEST_BODY_BYTES {
-                return Ok(None);
-            }
-            body.extend_from_slice(&chunk);
-        }
-        Ok(serde_json::from_slice(&body).ok())
-    }
-
     fn unreadable(&self, error: &reqwest::Error) -> Failure {
         Failure::new(format!("cannot read {}: {}", self.root, root_cause(error)))
             .remedy("Point --http at the console of an Ottla broker.")
     }
+}
+
+/// None if the body is too large.
+pub(crate) async fn read_body(mut response: Response) -> reqwest::Result<Option<Vec<u8>>> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        if body.len() + chunk.len() > LARGEST_BODY_BYTES {
+            return Ok(None);
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(Some(body))
 }
 
 /// Port 9080 of the first of the bootstrap servers. With another Kafka port, that would probably belong to another

@@ -6,6 +6,7 @@ mod estimate;
 mod prices;
 mod report;
 
+use crate::connection::security::SecurityFlags;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use bytesize::ByteSize;
@@ -73,6 +74,8 @@ pub(crate) struct Cost {
     prices: Option<PathBuf>,
     #[command(flatten)]
     output: OutputFlags,
+    #[command(flatten)]
+    security: SecurityFlags,
 }
 
 /// What a cluster uses per second.
@@ -108,10 +111,13 @@ fn bytes_per_second(text: &str) -> Result<f64, String> {
 }
 
 impl Cost {
-    pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
+    pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
         let prices = Prices::read(self.prices.as_deref())?;
         let usage = match self.rate {
-            None => counted::count(&self.http, Duration::from_secs(self.seconds))?,
+            None => {
+                counted::count(&self.http, &self.security.properties()?, Duration::from_secs(self.seconds))
+                    .await?
+            }
             Some(bytes_per_second) => {
                 let nodes = self.nodes.into();
                 let zones = self.zones.into();

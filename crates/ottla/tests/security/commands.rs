@@ -1,7 +1,8 @@
 //! `ottla acl`, `ottla user` and the security flags, with the real binary.
 
-use crate::security::world::{AUTHORIZER, Authority, PLAIN_USERS, builder};
+use crate::security::world::{AUTHORIZER, Authority, Client, PLAIN_USERS, builder};
 use ottla::Broker;
+use ottla_auth::scram::Mechanism;
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::process::{Command, Output};
@@ -93,11 +94,13 @@ fn s_403_explain_prints_the_deciding_acl_and_agrees_with_the_broker() {
     world.succeeds("topic create letters");
     let explain = "acl explain --principal User:alice --operation describe --topic letters";
     let offsets = format!("topic offsets letters {}", world.alice("PLAIN"));
-    assert_eq!(world.json(explain), json!({ "decision": "NO_ACL", "acl": null }));
+    assert_eq!(world.json(explain), json!({ "decision": "NO_ACL", "allowed": false, "acl": null }));
     world.succeeds("acl add --principal User:bob --operation all --topic *");
-    assert_eq!(world.json(explain), json!({ "decision": "DENIED", "acl": null }));
+    assert_eq!(world.json(explain), json!({ "decision": "DENIED", "allowed": false, "acl": null }));
+    let of_super_user = explain.replace("alice", "ANONYMOUS");
+    assert_eq!(world.json(&of_super_user), json!({ "decision": "ALLOWED", "allowed": true, "acl": null }));
     let allow = world.json("acl add --principal User:alice --operation read --topic letters");
-    assert_eq!(world.json(explain), json!({ "decision": "ALLOWED", "acl": allow[0] }));
+    assert_eq!(world.json(explain), json!({ "decision": "ALLOWED", "allowed": true, "acl": allow[0] }));
     world.succeeds(&offsets);
     world.succeeds(
         "acl add --principal User:* --deny --operation all --prefixed --topic l --host 127.0.0.0/8",
@@ -114,6 +117,15 @@ fn s_403_explain_prints_the_deciding_acl_and_agrees_with_the_broker() {
         world.rows("acl list --principal User:carol"),
         ["TOPIC PREFIXED l User:* 127.0.0.0/8 ALL DENY"]
     );
+}
+
+#[test]
+fn s_403_explain_does_not_guess_who_is_a_super_user() {
+    let world = World::new();
+    world.succeeds("acl add --principal User:alice --operation describe --cluster --topic letters");
+    let explain = "acl explain --principal User:ANONYMOUS --operation read --topic letters";
+    let answer = world.json(&format!("{explain} {}", world.alice("PLAIN")));
+    assert_eq!(answer, json!({ "decision": "UNKNOWN", "allowed": null, "acl": null }));
 }
 
 #[test]
@@ -161,4 +173,58 @@ fn s_147_users_are_changed_alike_in_a_cluster_and_in_a_folder() {
         assert_eq!(world.json(&format!("user list{place}")), json!([]));
         world.fails(&format!("user delete alice{place}"), 1, "user alice does not exist");
     }
+}
+
+#[test]
+fn a_new_password_replaces_that_of_every_mechanism_also_for_the_user_who_is_logged_in() {
+    let world = World::new();
+    world.succeeds("acl add --principal User:alice --operation alter --cluster");
+    let mechanisms = ["SCRAM-SHA-256", "SCRAM-SHA-512"];
+    for own in mechanisms {
+        for mechanism in mechanisms {
+            world.succeeds(&format!(
+                "user add alice --password-file password --iterations 4096 --mechanism {mechanism}"
+            ));
+        }
+        world.fails(&format!("user delete alice {}", world.alice(own)), 1, "your own user");
+        world.succeeds(&format!(
+            "user add alice --password-file input --iterations 4096 {}",
+            world.alice(own)
+        ));
+        for mechanism in mechanisms {
+            let list = format!("topic list {}", world.alice(mechanism));
+            world.fails(&list, 1, "Authentication failed");
+            world.succeeds(&list.replace("file password", "file input"));
+        }
+    }
+}
+
+#[test]
+fn a_password_that_is_applied_before_every_start_undoes_no_later_change() {
+    let world = World::new();
+    let add = |flags: &str| world.succeeds(&format!("user add alice --data data --iterations 4096 {flags}"));
+    let logs_in = |password: &str| {
+        let builder = Broker::on_folder(world.folder.path().join("data"))
+            .set("listeners", "SASL_PLAINTEXT://127.0.0.1:0");
+        let broker = builder.set("sasl.enabled.mechanisms", "SCRAM-SHA-512").start().unwrap();
+        Client::plain(broker.address()).log_in_scram(Mechanism::Sha512, "alice", password).error_code == 0
+    };
+    let apply = || add("--password-file password --if-changed");
+    apply();
+    assert!(logs_in("alice-secret"));
+    add("--password-file input");
+    assert_eq!(apply(), "user alice is unchanged\n");
+    assert!(logs_in("a letter"));
+
+    // The record of the last password is lost, as in a restored backup.
+    fs::remove_file(world.folder.path().join("data/applied-passwords.json")).unwrap();
+    apply();
+    assert!(logs_in("a letter"));
+
+    fs::write(world.folder.path().join("password"), "rotated").unwrap();
+    apply();
+    assert!(logs_in("rotated"));
+    world.succeeds("user delete alice --data data");
+    apply();
+    assert!(!logs_in("rotated"));
 }

@@ -2,9 +2,10 @@
 
 use crate::failure::{Failure, refused};
 use ottla_admin::acls;
+use ottla_admin::configs::{self, ConfigResourceType};
 use ottla_client::{Client, Node};
 use ottla_types::acl::Acl;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// All ACLs of the cluster.
 pub(super) async fn describe(client: &Client) -> Result<BTreeSet<Acl>, Failure> {
@@ -12,6 +13,20 @@ pub(super) async fn describe(client: &Client) -> Result<BTreeSet<Acl>, Failure> 
     refused(answer.error_code, "DescribeAcls", || "all ACLs".to_owned(), answer.error_message.as_deref())?;
     acls::read(&answer)
         .ok_or_else(|| Failure::new("the cluster has an ACL with an unknown type or operation"))
+}
+
+/// The settings of one broker, without a value where it is hidden. None if the broker refuses to show them.
+pub(super) async fn broker_settings(
+    client: &Client,
+) -> Result<Option<BTreeMap<String, Option<String>>>, Failure> {
+    let Some(&Node::Id(id)) = client.brokers().await?.first() else { return Ok(None) };
+    let request = configs::describe(ConfigResourceType::Broker, &id.to_string());
+    let result =
+        client.call(Node::Id(id), request).await?.results.into_iter().find(|result| result.error_code == 0);
+    Ok(result.map(|result| {
+        let configs = result.configs.into_iter();
+        configs.map(|config| (config.name.to_string(), config.value.map(String::from))).collect()
+    }))
 }
 
 pub(super) async fn create(client: &Client, acls: &BTreeSet<Acl>) -> Result<(), Failure> {

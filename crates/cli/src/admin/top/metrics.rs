@@ -1,7 +1,6 @@
 //! Reads the counters of topics and APIs from a broker's `/metrics`. Their labels hold only names of topics, APIs and
 //! errors, which need no escapes, so this is not a general parser of the format.
 
-use crate::connection::metrics_page;
 use std::collections::BTreeMap;
 
 #[derive(Default)]
@@ -21,11 +20,6 @@ pub(super) struct ApiCounters {
 }
 
 impl Metrics {
-    /// Blocks until the broker at `address` has answered.
-    pub(super) fn fetch(address: &str) -> Result<Metrics, String> {
-        metrics_page::fetch(address).map(|text| Metrics::parse(&text))
-    }
-
     pub(super) fn parse(text: &str) -> Metrics {
         let mut metrics = Metrics::default();
         for line in text.lines() {

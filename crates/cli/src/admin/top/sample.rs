@@ -3,6 +3,7 @@
 use super::metrics::Metrics;
 use crate::admin::{group, txn};
 use crate::arguments::position::now_ms;
+use crate::connection::metrics_page::MetricsPage;
 use crate::failure::Failure;
 use crate::output::out::numbers;
 use ottla_client::{Client, Isolation, Start};
@@ -23,14 +24,13 @@ pub(super) struct Sample {
 }
 
 impl Sample {
-    pub(super) async fn take(client: &Client, http: Option<String>) -> Result<Sample, Failure> {
-        let read =
-            move || Metrics::fetch(&http.ok_or("specify the HTTP address of an Ottla broker with --http")?);
-        // Not `spawn_blocking`: the runtime would wait for the request when the user quits.
-        let (sender, metrics) = tokio::sync::oneshot::channel();
-        std::thread::spawn(move || drop(sender.send(read())));
+    pub(super) async fn take(client: &Client, page: Option<&MetricsPage>) -> Result<Sample, Failure> {
+        let metrics = match page {
+            Some(page) => page.fetch().await.map(|text| Metrics::parse(&text)),
+            None => Err("specify the HTTP address of an Ottla broker with --http".to_owned()),
+        };
         Ok(Sample {
-            metrics: metrics.await.unwrap_or_else(|error| Err(error.to_string())),
+            metrics,
             at: Instant::now(),
             ends: end_offsets(client).await?,
             groups: group::summaries(client).await?,

@@ -1,7 +1,7 @@
 //! Reads and changes SCRAM credentials, in a data folder or a bucket, or by the APIs of KIP-554.
 
 use crate::failure::{Failure, refused};
-use ottla_admin::users::{self, MECHANISMS, SALT_RANDOM_BYTES};
+use ottla_admin::users::{self, MECHANISMS, Mechanism, SALT_RANDOM_BYTES};
 use ottla_client::{Client, Node};
 use ottla_node::{Config, NewUser, StartError, UserFolder, UserView};
 use ottla_wire::ErrorCode;
@@ -29,11 +29,28 @@ impl UserStore {
         Ok(UserStore::Folder(Box::new(folder)))
     }
 
-    pub(super) async fn store(&self, user: &NewUser) -> Result<(), Failure> {
-        match self {
-            UserStore::Folder(folder) => folder.store(user).await.map_err(folder_failure),
-            UserStore::Cluster(client) => upsert(client, user).await,
+    /// Gives the user its password for each of the mechanisms.
+    pub(super) async fn store(&self, user: &NewUser, mut mechanisms: Vec<Mechanism>) -> Result<(), Failure> {
+        if let UserStore::Cluster(client) = self {
+            // Replacing the credential that this command has logged in with closes its connection.
+            let own = client.options().security.mechanism();
+            mechanisms.sort_by_key(|mechanism| own == Some(mechanism.name()));
         }
+        for mechanism in mechanisms {
+            let user = NewUser { mechanism, ..user.clone() };
+            match self {
+                UserStore::Folder(folder) => folder.store(&user).await.map_err(folder_failure)?,
+                UserStore::Cluster(client) => upsert(client, &user).await?,
+            }
+        }
+        Ok(())
+    }
+
+    /// The mechanisms for which a user has a credential.
+    pub(super) async fn mechanisms_of(&self, name: &str) -> Result<Vec<Mechanism>, Failure> {
+        let user = self.users().await?.into_iter().find(|user| user.name == name);
+        let names = user.map(|user| user.mechanisms).unwrap_or_default();
+        Ok(MECHANISMS.into_iter().filter(|one| names.iter().any(|(name, _)| *name == one.name())).collect())
     }
 
     /// Removes all credentials of a user. False if it has none.
@@ -66,6 +83,12 @@ async fn upsert(client: &Client, user: &NewUser) -> Result<(), Failure> {
 }
 
 async fn delete(client: &Client, name: &str) -> Result<bool, Failure> {
+    let security = &client.options().security;
+    if security.credentials().is_some_and(|(user, _)| user == Some(name))
+        && security.mechanism().is_some_and(|mechanism| mechanism.starts_with("SCRAM"))
+    {
+        return Err(Failure::new(users::OWN_DELETION));
+    }
     let mut existed = false;
     for mechanism in MECHANISMS {
         existed |= alter(client, users::delete(name, mechanism)).await?;

@@ -2,8 +2,9 @@
 
 use super::prices::REQUEST_PRICES;
 use super::{Requests, Traffic, Usage};
-use crate::connection::metrics_page;
+use crate::connection::metrics_page::MetricsPage;
 use crate::failure::Failure;
+use ottla_client::Properties;
 use std::time::{Duration, Instant};
 
 /// The labels of `ottla_cross_zone_bytes_total`.
@@ -12,12 +13,16 @@ const TRAFFIC_KINDS: [&str; 3] = ["to_leader", "from_leader", "to_consumers"];
 const DIRECTIONS: [&str; 2] = ["sent", "received"];
 
 /// The requests and the traffic of the nodes between two readings of their counters.
-pub(super) fn count(nodes: &[String], span: Duration) -> Result<Usage, Failure> {
-    let read_all = || nodes.iter().map(|node| Counters::read(node)).collect::<Result<Vec<_>, _>>();
-    let before = read_all()?;
-    std::thread::sleep(span);
+pub(super) async fn count(
+    nodes: &[String],
+    properties: &Properties,
+    span: Duration,
+) -> Result<Usage, Failure> {
+    let pages = nodes.iter().map(|node| MetricsPage::new(node, properties)).collect::<Result<Vec<_>, _>>()?;
+    let before = read_all(&pages).await?;
+    tokio::time::sleep(span).await;
     let mut usage = Usage::default();
-    for ((node, before), after) in nodes.iter().zip(before).zip(read_all()?) {
+    for ((node, before), after) in nodes.iter().zip(before).zip(read_all(&pages).await?) {
         let seconds = (after.time - before.time).as_secs_f64();
         let rate = |before: f64, after: f64| match after - before {
             ..0.0 => {
@@ -49,6 +54,14 @@ pub(super) fn count(nodes: &[String], span: Duration) -> Result<Usage, Failure> 
     Ok(usage)
 }
 
+async fn read_all(pages: &[MetricsPage]) -> Result<Vec<Counters>, Failure> {
+    let mut all = Vec::new();
+    for page in pages {
+        all.push(Counters::parse(page.address(), &page.fetch().await.map_err(Failure::new)?)?);
+    }
+    Ok(all)
+}
+
 /// The counters of one node.
 struct Counters {
     time: Instant,
@@ -58,8 +71,7 @@ struct Counters {
 }
 
 impl Counters {
-    fn read(node: &str) -> Result<Counters, Failure> {
-        let page = metrics_page::fetch(node).map_err(Failure::new)?;
+    fn parse(node: &str, page: &str) -> Result<Counters, Failure> {
         let value = |name: String| {
             page.lines().find_map(|line| line.strip_prefix(&name)?.parse().ok()).unwrap_or(0.0)
         };
