@@ -106,6 +106,10 @@ console:
 registry:
   enabled: true
 
+metrics:
+  # The metrics name every topic and group. With SASL, ACLs or client certificates, they need a login unless this is true.
+  public: false
+
 # It needs the Prometheus Operator.
 serviceMonitor:
   enabled: false

@@ -15,7 +15,14 @@ import uuid
 import kubernetes_validate
 import yaml
 from confluent_kafka import Consumer, KafkaError, Producer
-from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
+from confluent_kafka.admin import (
+    AdminClient,
+    ConfigResource,
+    NewTopic,
+    ScramCredentialInfo,
+    ScramMechanism,
+    UserScramCredentialUpsertion,
+)
 from kubelet import DEADLINE_SECONDS, Release, get, wait_until
 from upgrade import check_volume_size
 
@@ -49,6 +56,7 @@ REFUSED = {
     "tls.enabled=true": "needs tls.secret",
     "sasl.firstUsers.names={admin}": "without sasl.enabled",
     "sasl.enabled=true,sasl.firstUsers.secret=users,sasl.firstUsers.names={../admin}": "names",
+    "sasl.enabled=true,serviceMonitor.enabled=true": "metrics.public=true",
     "resources.limits=null": "limits",
     "config.listeners=PLAINTEXT://:1": "the chart sets listeners",
     "external.enabled=true,external.advertisedHost=kafka.example": "would admit every client",
@@ -184,6 +192,19 @@ def check_monitoring(release):
         assert release.select(budget["spec"]["selector"]["matchLabels"]) == release.pods
 
 
+def check_metrics_access(release, values):
+    is_secured = "sasl" in values or "clientAuth" in values.get("tls", {})
+    is_public = not is_secured or values.get("metrics", {}).get("public", False)
+    for pod in release.pods:
+        assert (get(f"http://{pod.ip}:9081/metrics") is not None) == is_public
+
+
+def change_password(config, user, password):
+    credential = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096)
+    admin = AdminClient(config)
+    admin.alter_user_scram_credentials([UserScramCredentialUpsertion(user, credential, password.encode(), os.urandom(16))])[user].result()
+
+
 def start_postgres():
     """One server with TLS, which ends with the sandbox. Returns a function that runs a query."""
     programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres")).parent
@@ -220,15 +241,20 @@ def check_variant(name, secrets):
         if query:
             assert query("SELECT count(*) > 0 FROM pg_tables WHERE tablename LIKE 'ottla_wal%'") == "t"
         check_monitoring(release)
+        check_metrics_access(release, values)
         check_clients(release, config, values)
         check_registry(release, values)
         if values.get("console", {}).get("expose"):
             assert "orders" in get(f"http://ottla-0.ottla-nodes.{DOMAIN}:9080/topics")
+        if "sasl" in values:
+            change_password(config, "alice", "changed")
         # A rolling update.
         for pod in reversed(release.pods):
             assert pod.stop() == 0
             pod.start()
             pod.await_probes()
+        if "sasl" in values:
+            assert_refused(config | {"sasl.username": "alice", "sasl.password": "another password"}, [KafkaError._AUTHENTICATION])
         produce(config, "orders", "second")
         assert consume(config, "orders", 6) == [b"first"] * 3 + [b"second"] * 3
         for pod in release.pods:

@@ -31,3 +31,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "ottla.protocol" -}}
 {{ if .Values.sasl.enabled }}SASL_{{ end }}{{ ternary "SSL" "PLAINTEXT" .Values.tls.enabled }}
 {{- end }}
+
+{{/* Not empty if the metrics would show names that the Kafka port hides from anonymous clients. */}}
+{{- define "ottla.hidesMetrics" -}}
+{{- $hasAcls := or .Values.acls.enabled (get .Values.config "authorizer.class.name") }}
+{{- if and (or .Values.sasl.enabled $hasAcls (ne .Values.tls.clientAuth "none")) (not (.Values.metrics).public) }}true{{ end }}
+{{- end }}

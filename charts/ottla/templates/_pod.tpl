@@ -104,6 +104,10 @@ resources: {{- toYaml .Values.resources | nindent 2 }}
     - add
     - {{ quote $name }}
     - --password-file=/etc/ottla/first-users/{{ $name }}
+    {{- if eq $root.Values.mode "single" }}
+    # This runs before every start, and must not undo a later change of the user.
+    - --if-changed
+    {{- end }}
     {{- include "ottla.storageFlags" $root | nindent 4 }}
   env: {{- include "ottla.env" $root | nindent 4 }}
   volumeMounts:

@@ -38,6 +38,9 @@
   {{- $_ := set $keys "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer" }}
   {{- $_ := set $keys "super.users" (join ";" .Values.acls.superUsers) }}
 {{- end }}
+{{- if include "ottla.hidesMetrics" . }}
+  {{- $_ := set $keys "ottla.metrics.require.login" true }}
+{{- end }}
 {{- range $key, $value := .Values.config }}
   {{- if hasKey $keys $key }}
     {{- fail (printf "the chart sets %s; remove it from config" $key) }}

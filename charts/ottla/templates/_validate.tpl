@@ -46,6 +46,9 @@
 {{- if and .Values.acls.superUsers (not .Values.acls.enabled) }}
   {{- fail "acls.superUsers has no effect without acls.enabled=true" }}
 {{- end }}
+{{- if and .Values.serviceMonitor.enabled (include "ottla.hidesMetrics" .) }}
+  {{- fail "the ServiceMonitor has no login: set metrics.public=true, which shows the names of all topics and groups to every pod that can reach port 9081" }}
+{{- end }}
 {{- if $external.enabled }}
   {{- if and (.Values.registry).enabled (eq (int $external.port) 8081) }}
     {{- fail "the schema registry has port 8081: choose another external.port, or set registry.enabled=false" }}

@@ -20,6 +20,8 @@ external:
   advertisedHost: $(POD_NAME).kafka.example
   annotations:
     external-dns.alpha.kubernetes.io/hostname: $(POD_NAME).kafka.example
+metrics:
+  public: true
 serviceMonitor:
   enabled: true
 config:

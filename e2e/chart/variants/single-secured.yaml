@@ -11,8 +11,6 @@ sasl:
 acls:
   enabled: true
   superUsers: ["User:admin", "User:carol"]
-serviceMonitor:
-  enabled: true
 config:
   log.retention.ms: 2592000000
   log.cleaner.min.cleanable.ratio: 0.25
