@@ -6,6 +6,7 @@
 
 mod health;
 mod jobs;
+mod keys;
 mod leader;
 mod monitor;
 mod notices;
@@ -28,12 +29,11 @@ use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::{ClusterKey, PeerListener};
 use crate::peers::requests::{LiveNodes, leader_address};
 use crate::peers::uploads::Uploads;
-use crate::peers::zone_traffic::ZoneMeter;
 use crate::security::listeners::{AdvertisedAddress, ServedListener};
 use leader::NodeAcceptor;
 use monitor::Monitor;
 use ottla_core::config::Settings;
-use ottla_core::nodes::{DeclareSettings, RegisterNode};
+use ottla_core::nodes::{DeclareSettings, NODE_KEYS_LEVEL, RegisterNode};
 use ottla_store::LogReader;
 use ottla_types::record::{NodeAddress, SharedSettings};
 use std::io;
@@ -45,7 +45,7 @@ use tokio::task::JoinSet;
 /// How a node takes part in a cluster.
 #[derive(Clone, Debug)]
 pub struct NodeOptions {
-    /// Proves to the other nodes that this one can read the bucket.
+    /// Proves to the other nodes that this one can write to the bucket.
     pub key: ClusterKey,
     /// The availability zone.
     pub zone: Option<String>,
@@ -102,7 +102,7 @@ impl Membership {
         socket: impl Into<PeerListener>,
     ) -> io::Result<Membership> {
         let NodeOptions { key, zone, listeners, internal, settings, health, witness } = options;
-        let key = key.with_meter(zone.clone().map(|zone| ZoneMeter { host: host.clone(), zone }));
+        let key = key.for_host(host, zone.clone());
         let max_level = settings.cluster_level_max;
         let shared = shared_settings(&settings, &key).map_err(io::Error::other)?;
         let listeners =
@@ -113,6 +113,8 @@ impl Membership {
         let mut endless_tasks = JoinSet::new();
         let watching = Arc::clone(&monitor);
         endless_tasks.spawn(async move { match watching.run().await {} });
+        let listing = Arc::clone(&monitor);
+        endless_tasks.spawn(async move { match keys::keep_current(&listing).await {} });
         let joining =
             Entrant { monitor, socket: socket.into(), registration, settings, shared, health, endless_tasks };
         if host.replica().is_some() {
@@ -179,6 +181,12 @@ impl Entrant {
         }
         let node_id = host.submit(registration).await.map_err(io::Error::other)?;
         let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
+        if host.settings().level() < NODE_KEYS_LEVEL {
+            tracing::warn!(
+                "any process that can read the bucket can act as a node until you upgrade all nodes and run \
+                 `ottla cluster level {NODE_KEYS_LEVEL}`"
+            );
+        }
 
         let mut tasks = JoinSet::new();
         let stop = watch::Sender::new(false);

@@ -4,9 +4,11 @@
 
 pub(crate) mod forwarding;
 pub(crate) mod handover;
+pub(crate) mod keyring;
 pub(crate) mod network;
 pub(crate) mod news;
 pub(crate) mod requests;
+mod revocable;
 pub(crate) mod routing;
 pub(crate) mod service;
 mod spreading;

@@ -16,6 +16,7 @@ mod findings;
 mod flow;
 mod forwarding;
 mod health;
+mod keys;
 mod membership;
 mod reading;
 mod registry;

@@ -88,7 +88,7 @@ pub use range_cache::ReadCacheStats;
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
 pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup};
-pub use remote::{CopyBacklog, DataObjects, NextSlot, NoticeId, Noticeboard, WriteWaiter};
+pub use remote::{CopyBacklog, DataObjects, NextSlot, NodeKeys, NoticeId, Noticeboard, WriteWaiter};
 pub use restore::Restore;
 pub use runs::{
     PartBatch, PartEnd, PartReport, PartScan, PartSlice, PartsScan, ReadRange, RunError, RunSummary,

@@ -19,7 +19,7 @@ struct Declaration {
     values: BTreeMap<String, String>,
 }
 
-/// The settings of a node that must be equal on all nodes. Secrets are digests under the cluster's key.
+/// The settings of a node that must be equal on all nodes. Secrets are digests, salted with the cluster's secret.
 ///
 /// # Errors
 /// The listeners are not legal.

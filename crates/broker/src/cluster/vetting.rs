@@ -3,6 +3,7 @@
 
 use super::monitor::Monitor;
 use super::notices;
+use crate::peers::keyring::OtherBucket;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
 use crate::peers::service::PrivateService;
@@ -16,13 +17,10 @@ use std::io;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long the leader looks for the notice. A leader that cannot reach the bucket must still admit a possible
-/// successor.
+/// How long the leader looks for the notice. A leader that loses the bucket must still admit a possible successor.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// The content of the notice. It decodes as a notice about epoch 0, which has no leader.
 const PROOF: Bytes = Bytes::from_static(&[8, 0]);
-const OTHER_BUCKET: &str = "the leader cannot see what this node writes to the bucket, so the two use different \
-    buckets: check --bucket and --bucket-endpoint";
 
 /// Names a notice that the joining node has posted.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -51,6 +49,17 @@ pub(super) async fn find_misfit(
     leader: &NodeAddress,
     settings: &Settings,
 ) -> io::Result<Option<String>> {
+    match vet(monitor, leader, settings).await {
+        // Such a node could take over the WAL, and then none of the others would find its objects. Without a WAL, a
+        // copy of the bucket is a separate cluster, and this node will soon be its leader.
+        Err(error) if monitor.has_wal() && error.get_ref().is_some_and(|cause| cause.is::<OtherBucket>()) => {
+            Ok(Some(error.to_string()))
+        }
+        outcome => outcome,
+    }
+}
+
+async fn vet(monitor: &Monitor, leader: &NodeAddress, settings: &Settings) -> io::Result<Option<String>> {
     let mut stream = requests::connect(&monitor.key, leader).await?;
     let position = monitor.host.replica().map_or(0, |replica| replica.applied().0);
     let id @ NoticeId { position, nonce } = notices::new_id(monitor, position, &PROOF);
@@ -67,10 +76,7 @@ pub(super) async fn find_misfit(
         Ok(is_other_bucket)
     });
     match (is_other_bucket.await?, lacks_notice) {
-        // Such a node could take over the WAL, and then none of the others would find its objects.
-        (true, _) if monitor.has_wal() => Ok(Some(OTHER_BUCKET.to_owned())),
-        // Without a WAL, a copy of the bucket is a separate cluster, and this node will soon be its leader.
-        (true, _) => Err(io::Error::other(OTHER_BUCKET)),
+        (true, _) => Err(io::Error::other(OtherBucket)),
         (false, true) => Err(io::Error::other("the bucket has not stored a notice")),
         (false, false) => Ok(response.and_then(|response| compare_protections(monitor, settings, &response))),
     }

@@ -1,8 +1,12 @@
 //! The network between the nodes of a cluster: TCP with TLS, or streams in memory that a simulation provides.
 
+use super::keyring::Keyring;
+use super::revocable::Revocable;
 use super::zone_traffic::ZoneMeter;
+use crate::host::Host;
 use crate::security;
-use crate::security::crypto::{DuplexStream, NodeKey};
+use crate::security::crypto::{DuplexStream, KeyId, NodeConnection, PeerKey};
+use ottla_core::nodes::NODE_KEYS_LEVEL;
 use ottla_types::record::NodeAddress;
 use std::io;
 use std::net::SocketAddr;
@@ -26,42 +30,51 @@ pub trait PeerDialer: std::fmt::Debug + Send + Sync {
 #[derive(Clone, Debug)]
 pub struct ClusterKey {
     transport: Transport,
+    /// Knows the cluster's level. None until the node joins.
+    host: Option<Host>,
     meter: Option<Arc<ZoneMeter>>,
 }
 
 #[derive(Clone, Debug)]
 enum Transport {
-    Tls(Arc<dyn NodeKey>),
+    Tls(Arc<Keyring>),
     InMemory(Arc<dyn PeerDialer>),
 }
 
 impl ClusterKey {
-    /// Derives the key of TLS from the cluster's secret.
+    /// Generates the key of a node, for the cluster that has this secret.
     ///
     /// # Errors
     /// The build lacks the feature `tls`.
     pub fn new(secret: &[u8; 32]) -> io::Result<ClusterKey> {
         let crypto =
             security::crypto().map_err(|_| io::Error::other("a cluster requires the cargo feature `tls`"))?;
-        crypto.node_key(secret).map(|key| ClusterKey { transport: Transport::Tls(key), meter: None })
+        let keyring = Keyring::new(crypto.node_key(secret)?);
+        Ok(ClusterKey { transport: Transport::Tls(Arc::new(keyring)), host: None, meter: None })
     }
 
-    /// For a simulation. Such a node opens no socket and accepts none.
+    /// For a simulation. Such a node opens no socket and accepts none, and trusts every other node.
     pub fn in_memory(dialer: Arc<dyn PeerDialer>) -> ClusterKey {
-        ClusterKey { transport: Transport::InMemory(dialer), meter: None }
+        ClusterKey { transport: Transport::InMemory(dialer), host: None, meter: None }
+    }
+
+    /// None in a simulation.
+    pub(crate) fn keyring(&self) -> Option<&Keyring> {
+        match &self.transport {
+            Transport::Tls(keyring) => Some(keyring),
+            Transport::InMemory(_) => None,
+        }
     }
 
     /// What the log holds in place of a secret setting. A simulation has no secret to keep.
     pub(crate) fn digest(&self, text: &str) -> String {
-        match &self.transport {
-            Transport::Tls(key) => key.digest(text),
-            Transport::InMemory(_) => format!(":{text}"),
-        }
+        self.keyring().map_or_else(|| format!(":{text}"), |keyring| keyring.digest(text))
     }
 
-    /// Counts the traffic of the connections that this key opens.
-    pub(crate) fn with_meter(self, meter: Option<ZoneMeter>) -> ClusterKey {
-        ClusterKey { meter: meter.map(Arc::new), ..self }
+    /// The key for the role that a host plays. With a zone, it counts the traffic of the connections that it opens.
+    pub(crate) fn for_host(self, host: &Host, zone: Option<String>) -> ClusterKey {
+        let meter = zone.map(|zone| Arc::new(ZoneMeter { host: host.clone(), zone }));
+        ClusterKey { host: Some(host.clone()), meter, ..self }
     }
 
     pub(crate) async fn connect(&self, address: &NodeAddress) -> io::Result<PeerStream> {
@@ -74,10 +87,11 @@ impl ClusterKey {
 
     async fn dial(&self, address: &NodeAddress) -> io::Result<PeerStream> {
         match &self.transport {
-            Transport::Tls(key) => {
+            Transport::Tls(keyring) => {
+                let key = keyring.published_key().await?;
                 let socket = TcpStream::connect((address.host.as_str(), address.port)).await?;
                 socket.set_nodelay(true)?;
-                key.connect(socket).await
+                self.admit(keyring, key.id(), key.connect(socket).await?).await
             }
             Transport::InMemory(dialer) => dialer.dial(address),
         }
@@ -85,13 +99,37 @@ impl ClusterKey {
 
     pub(crate) async fn accept(&self, socket: PeerSocket) -> io::Result<PeerStream> {
         match (&self.transport, socket) {
-            (Transport::Tls(key), PeerSocket::Tcp(socket)) => {
+            (Transport::Tls(keyring), PeerSocket::Tcp(socket)) => {
                 socket.set_nodelay(true)?;
-                key.accept(socket).await
+                let key = keyring.published_key().await?;
+                self.admit(keyring, key.id(), key.accept(socket).await?).await
             }
             (Transport::InMemory(_), PeerSocket::InMemory(stream)) => Ok(stream),
             _ => Err(io::Error::other("the key and the listener are for different networks")),
         }
+    }
+
+    /// Returns the stream of a connection, if the key of its other end is trusted (C-52).
+    async fn admit(
+        &self,
+        keyring: &Keyring,
+        own: &KeyId,
+        connection: NodeConnection,
+    ) -> io::Result<PeerStream> {
+        let NodeConnection { mut stream, peer } = connection;
+        let PeerKey::Own(peer) = peer else { return self.admit_shared_key(stream) };
+        let listed = keyring.admit(&mut stream, own, &peer).await?;
+        Ok(Box::new(Revocable { stream, is_trusted: move || listed.strong_count() > 0 }))
+    }
+
+    fn admit_shared_key(&self, stream: PeerStream) -> io::Result<PeerStream> {
+        let is_trusted = |host: &Host| host.settings().level() < NODE_KEYS_LEVEL;
+        // A new cluster gets its level together with its first node.
+        let has_level = |host: &Host| !host.settings().placed_nodes().is_empty();
+        let host = self.host.clone().filter(|host| has_level(host) && is_trusted(host)).ok_or_else(|| {
+            io::Error::other("the other end has no key of its own: it is too old for this cluster's level")
+        })?;
+        Ok(Box::new(Revocable { stream, is_trusted: move || is_trusted(&host) }))
     }
 }
 

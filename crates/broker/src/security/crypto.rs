@@ -63,7 +63,7 @@ pub(crate) trait Crypto: Sync {
         is_loopback: bool,
     ) -> Result<Arc<dyn TokenVerifier>, String>;
 
-    /// Derives the key of the nodes from the cluster's secret.
+    /// Generates a key for a node of the cluster that has this secret.
     fn node_key(&self, secret: &[u8; 32]) -> io::Result<Arc<dyn NodeKey>>;
 
     /// A value of the dynamic configuration as it is stored: encrypted if the key is a password.
@@ -164,15 +164,39 @@ pub(crate) struct TokenClaims {
     pub(crate) signer: Option<[u8; 32]>,
 }
 
-/// The key with which the nodes of a cluster authenticate each other.
+/// The name under which a node publishes its key in the bucket: a digest of the public half.
+pub(crate) type KeyId = String;
+
+/// The key with which a node authenticates itself to the other nodes of its cluster.
 pub(crate) trait NodeKey: Debug + Send + Sync {
-    /// An id of this key, a colon, and the keyed digest of a text. The log holds it in place of a secret, so that a
-    /// copy of the log does not help to guess that secret.
+    fn id(&self) -> &KeyId;
+
+    /// Generates another key for the same cluster.
+    fn renew(&self) -> io::Result<Arc<dyn NodeKey>>;
+
+    /// An id of the cluster's salt, a colon, and a slow, salted digest of a text. The log holds it in place of a
+    /// secret.
     fn digest(&self, text: &str) -> String;
 
     /// Makes the handshake with a node that this one has connected to.
-    fn connect(&self, socket: TcpStream) -> Handshake<'_, Box<dyn DuplexStream>>;
+    fn connect(&self, socket: TcpStream) -> Handshake<'_, NodeConnection>;
 
     /// Makes the handshake with a node that has connected to this one.
-    fn accept(&self, socket: TcpStream) -> Handshake<'_, Box<dyn DuplexStream>>;
+    fn accept(&self, socket: TcpStream) -> Handshake<'_, NodeConnection>;
+}
+
+/// A connection whose other end has proven that it owns a key. That key may not deserve any trust.
+pub(crate) struct NodeConnection {
+    pub(crate) stream: Box<dyn DuplexStream>,
+    pub(crate) peer: PeerKey,
+}
+
+/// The key of the other end of a connection.
+#[derive(Debug, PartialEq, Eq)]
+#[cfg_attr(not(feature = "tls"), expect(dead_code, reason = "only a TLS handshake yields a key"))]
+pub(crate) enum PeerKey {
+    /// The key that every reader of the bucket can derive from the cluster's secret.
+    Shared,
+    /// A key of its own.
+    Own(KeyId),
 }

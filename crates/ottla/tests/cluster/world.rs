@@ -25,6 +25,9 @@ use tokio::time::{sleep, timeout};
 const PATIENCE: Duration = Duration::from_secs(60);
 /// How long a test looks for a response that must not arrive yet.
 pub(crate) const MOMENT: Duration = Duration::from_millis(200);
+/// The secret of every cluster.
+pub(crate) const SECRET: [u8; 32] = [7; 32];
+pub(crate) const NODE_KEYS: &str = "node-key/";
 
 pub(crate) struct Cluster {
     pub(crate) bucket: MemoryBucket,
@@ -43,6 +46,8 @@ pub(crate) struct Gate {
     waiting: AtomicU64,
     /// Counts requests and responses.
     pub(crate) passed: AtomicU64,
+    /// Counts the requests and responses for the keys of the nodes, which always pass.
+    pub(crate) key_requests: AtomicU64,
     /// It holds back only the requests for keys that begin with this.
     pub(crate) prefix: Mutex<&'static str>,
     /// How long each of those requests takes at least.
@@ -64,8 +69,11 @@ impl Gate {
         self.waiting.load(Relaxed)
     }
 
+    /// Nodes list their keys in the background, so holding those requests back would make the tests depend on timing.
     fn pass(&self, key: &str) {
-        if key.starts_with(*self.prefix.lock().unwrap()) {
+        if key.starts_with(NODE_KEYS) {
+            self.key_requests.fetch_add(1, Relaxed);
+        } else if key.starts_with(*self.prefix.lock().unwrap()) {
             self.waiting.fetch_add(1, Relaxed);
             drop(self.opened.wait_while(self.is_closed.lock().unwrap(), |is_closed| *is_closed));
             self.waiting.fetch_sub(1, Relaxed);
@@ -79,6 +87,9 @@ impl Gate {
 pub(crate) struct Node {
     pub(crate) server: Option<Server>,
     pub(crate) address: SocketAddr,
+    /// Where it accepts other nodes, once it has joined.
+    pub(crate) internal: Option<SocketAddr>,
+    key: ClusterKey,
     pub(crate) gate: Arc<Gate>,
     pub(crate) host: Host,
     pub(crate) health: NodeHealth,
@@ -124,7 +135,7 @@ impl Cluster {
         let log = Options { segment_size: 1 << 20, recent: self.recent_bytes, read_cache, ..Options::disk() };
         let snapshots = self.snapshots;
         let options = HostOptions { settings: self.settings(), log, cluster_id: "A".repeat(22), snapshots };
-        let shared = shared_settings(&options.settings, &ClusterKey::new(&[7; 32]).unwrap()).unwrap();
+        let shared = shared_settings(&options.settings, &new_key()).unwrap();
         host::start_on_bucket(bucket, options, shared, SkippedTime::default())
     }
 
@@ -148,6 +159,8 @@ impl Cluster {
         let mut node = Node {
             server: None,
             address: socket.local_addr().unwrap(),
+            internal: None,
+            key: new_key(),
             gate,
             host,
             health: NodeHealth::default(),
@@ -167,10 +180,11 @@ impl Cluster {
     ) -> io::Result<()> {
         let settings = self.settings();
         let internal = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        node.internal = internal.local_addr().ok();
         let listener = ListenerConfig::all(&settings, "127.0.0.1:0").unwrap().remove(0);
         let served = listener.serve(&settings, advertised.unwrap_or(node.address)).unwrap();
         let options = NodeOptions {
-            key: ClusterKey::new(&[7; 32]).unwrap(),
+            key: node.key.clone(),
             zone: settings.rack().map(str::to_owned),
             listeners: vec![served.clone()],
             internal: AdvertisedAddress {
@@ -202,6 +216,10 @@ impl Cluster {
         let name = std::mem::replace(&mut node.address, socket.local_addr().unwrap());
         self.serve(node, running.reader, socket, Some(name)).await.unwrap();
     }
+}
+
+fn new_key() -> ClusterKey {
+    ClusterKey::new(&SECRET).unwrap()
 }
 
 /// Repeats a check until it holds.

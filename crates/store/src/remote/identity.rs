@@ -1,5 +1,5 @@
 //! The objects that bind a prefix of a bucket to one cluster (C-33): the log's identity with a byte for the [`Usage`],
-//! and the secret of the nodes.
+//! and the secret of the cluster.
 
 use crate::error::OpenError;
 use crate::names::IDENTITY;
@@ -27,7 +27,7 @@ pub(crate) struct BucketIdentity {
 }
 
 impl BucketOptions {
-    /// The bytes with which the nodes of the cluster authenticate each other. The first node stores its `new` ones.
+    /// Random bytes that tell this cluster from others, and salt its digests. The first node stores its `new` ones.
     pub fn cluster_secret(&self, new: [u8; 32]) -> Result<[u8; 32], OpenError> {
         let stored = self.client.retry(|bucket| match bucket.get(SECRET, None)? {
             Some(stored) => Ok(stored),

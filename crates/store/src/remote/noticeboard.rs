@@ -4,6 +4,7 @@
 //! A *notice* is a small object below `notice/`. Its key begins with the log position that its writer had applied, so
 //! readers can tell its age without comparing clocks. Every call makes one attempt, because the callers repeat.
 
+use super::node_keys::NodeKeys;
 use crate::names::IDENTITY;
 use bytes::Bytes;
 use ottla_bucket::{Client, ClockSkew};
@@ -67,6 +68,11 @@ impl Noticeboard {
     pub fn probe(&self) -> io::Result<()> {
         let size = self.client.bucket.size(IDENTITY)?;
         size.map(drop).ok_or_else(|| io::Error::other("the bucket or its object `identity` does not exist"))
+    }
+
+    /// The keys of the nodes.
+    pub fn node_keys(&self) -> NodeKeys<'_> {
+        NodeKeys(&*self.client.bucket)
     }
 
     /// Creates a notice. It may be missing afterwards, if the store reports a conflict.
