@@ -42,6 +42,7 @@ bucket:
 # For the mode cluster: a fast store for the newest part of the log. docs/guide/wal.md says how to add or remove it later.
 wal:
   # postgres://USER@HOST:PORT/DATABASE?sslmode=verify-full without a password, or s3://BUCKET/PREFIX.
+  # Without a synchronous standby, PostgreSQL also needs the parameter ottla_replication.
   url: ""
   # For s3://. That store gets the credentials of the bucket.
   endpoint: ""

@@ -90,7 +90,7 @@ def lost_wal(world):
     world.use_bucket(wal=wal)
     publish_without_the_bucket(world, 1)
     world.storage.pop()
-    world.offline("wal", "recover", world.storage[0])
+    world.offline("wal", "recover", world.storage[0], "--without-wal")
     world.start()
     world.db.sql(rows(3, 3))
     world.expect([1, 2, 3])

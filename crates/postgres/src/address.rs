@@ -1,6 +1,6 @@
 //! The servers that a connection string names, and how to log in to them.
 
-use crate::connection_string::url_body;
+use crate::connection_string::{self, url_body};
 use crate::error::invalid;
 use crate::parameters::{Settings, Variables};
 use crate::password::Password;
@@ -30,7 +30,14 @@ pub struct Address {
 impl Address {
     /// Reads the files that the string and the variables name, but opens no connection.
     pub fn parse(text: &str, variable: Variables<'_>) -> io::Result<Address> {
-        let settings = Settings::resolve(text, variable)?;
+        Address::parse_except(text, &[], variable)
+    }
+
+    /// As [`Address::parse`], but skips the parameters that the caller interprets itself.
+    pub fn parse_except(text: &str, skipped: &[&str], variable: Variables<'_>) -> io::Result<Address> {
+        let mut parameters = connection_string::parse(text).map_err(invalid)?;
+        parameters.retain(|keyword, _| !skipped.contains(&keyword.as_str()));
+        let settings = Settings::resolve(parameters, variable)?;
         let tls = Tls::new(&settings)?;
         let config = login(&settings, tls.mode)?;
         let servers = servers(&settings, &config)?;

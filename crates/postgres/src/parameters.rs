@@ -2,7 +2,7 @@
 //! honoured or refused by name, so that no setting that protects a connection is ignored.
 
 use self::Values::{Any, Only, Unsupported};
-use crate::connection_string::{self, Parameters};
+use crate::connection_string::Parameters;
 use crate::error::invalid;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -83,8 +83,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    pub(crate) fn resolve(text: &str, variable: Variables<'_>) -> io::Result<Settings> {
-        let mut values = connection_string::parse(text).map_err(invalid)?;
+    pub(crate) fn resolve(mut values: Parameters, variable: Variables<'_>) -> io::Result<Settings> {
         let home = variable("HOME").map(PathBuf::from);
         if let Some(service) = values.get("service").cloned().or_else(|| variable("PGSERVICE")) {
             for (keyword, value) in read_service(&service, home.as_deref(), variable)? {

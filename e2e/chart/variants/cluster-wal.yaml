@@ -7,7 +7,7 @@ bucket:
   region: us-east-1
   credentialsSecret: ottla-bucket
 wal:
-  url: postgres://ottla@localhost:5432/postgres?sslmode=verify-full
+  url: postgres://ottla@localhost:5432/postgres?sslmode=verify-full&ottla_replication=none
   passwordSecret: ottla-wal
   passfileKey: pgpass
   caSecret: ottla-tls

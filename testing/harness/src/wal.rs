@@ -27,9 +27,10 @@ mod tables;
 
 type Check = fn(&mut Deployment) -> Result<(), String>;
 
-const CASES: [(&str, Check); 31] = [
+const CASES: [(&str, Check); 32] = [
     ("stopped-standby", durability::stopped_standby),
     ("unreplicated-rows", durability::unreplicated_rows),
+    ("asynchronous-standby", durability::asynchronous_standby),
     ("asynchronous-failover", durability::asynchronous_failover),
     ("unsafe-server", durability::unsafe_server),
     ("synchronous-commit", durability::synchronous_commit),

@@ -3,6 +3,7 @@
 
 mod pool;
 mod primary;
+mod replication;
 mod rows;
 mod sql;
 mod status;
@@ -13,8 +14,8 @@ use super::database_bucket::DatabaseBucket;
 use crate::bucket::Bucket;
 use ottla_postgres::Address;
 use pool::{Lane, Pool};
+use replication::Standby;
 use rows::Rows;
-use sql::Namespace;
 use std::io;
 use std::sync::Arc;
 
@@ -23,13 +24,16 @@ use std::sync::Arc;
 pub struct PostgresWal(Arc<Pool>);
 
 impl PostgresWal {
-    /// Sends no request. The string and the `PG…` variables have the meaning that libpq gives them.
+    /// Sends no request. The string and the `PG…` variables have the meaning that libpq gives them. Unless the caller
+    /// `may_write`, the primary needs no standby.
     ///
     /// # Errors
     /// The string has the wrong form, a parameter is not supported, or a file that it names cannot be used.
-    pub fn new(url: &str) -> io::Result<PostgresWal> {
+    pub fn new(url: &str, may_write: bool) -> io::Result<PostgresWal> {
         let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
-        Ok(PostgresWal(Arc::new(Pool::new(Address::parse(url, &variable)?))))
+        let address = Address::parse_except(url, &[replication::PARAMETER], &variable)?;
+        let standby = if may_write { Standby::of(url, &address)? } else { Standby::Optional };
+        Ok(PostgresWal(Arc::new(Pool::new(address, standby))))
     }
 }
 
@@ -40,7 +44,7 @@ impl WalStore for PostgresWal {
 
     fn create(&self, id: u64, owner: &str) -> io::Result<()> {
         let primary = primary::find(&self.0, id, None)?;
-        let script = Namespace::new(id, &primary.schema).create(primary.id, owner);
+        let script = self.0.namespace(id, &primary.schema).create(primary.id, owner);
         self.0.with(Lane::Writes, |connection| connection.script(&script))?.replicated()
     }
 
@@ -55,7 +59,7 @@ impl WalStore for PostgresWal {
     }
 
     fn remove(&self, id: u64) -> io::Result<()> {
-        let script = Namespace::new(id, &primary::find(&self.0, id, None)?.schema).remove();
+        let script = self.0.namespace(id, &primary::find(&self.0, id, None)?.schema).remove();
         self.0.with(Lane::Writes, |connection| connection.script(&script))?.replicated()
     }
 }

@@ -30,9 +30,17 @@ enum Action {
     Remove(Stores),
     /// Rebuild a lost or outdated WAL from its copy in the bucket. If interrupted, run it again.
     ///
-    /// The last few seconds before the loss may be missing. Open transactions are aborted, and groups rejoin. Without
-    /// --wal, the cluster continues with only the bucket.
-    Recover(Stores),
+    /// The last few seconds before the loss may be missing. Open transactions are aborted, and groups rejoin.
+    Recover(Recover),
+}
+
+#[derive(clap::Args)]
+struct Recover {
+    #[command(flatten)]
+    stores: Stores,
+    /// Continue with only the bucket, and give up any records that exist only in the WAL. Overrides --wal.
+    #[arg(long)]
+    without_wal: bool,
 }
 
 #[derive(clap::Args)]
@@ -55,7 +63,7 @@ impl Wal {
         match &self.action {
             Action::Add(stores) => stores.move_slots(true, out),
             Action::Remove(stores) => stores.move_slots(false, out),
-            Action::Recover(stores) => stores.recover(out),
+            Action::Recover(Recover { stores, without_wal }) => stores.recover(*without_wal, out),
         }
     }
 }
@@ -84,10 +92,16 @@ impl Stores {
         Ok(out.line(format!("moved {}; start each node {flags} --wal", counted(slots, "slot")))?)
     }
 
-    fn recover(&self, out: &mut Out) -> Result<(), Failure> {
+    fn recover(&self, without_wal: bool, out: &mut Out) -> Result<(), Failure> {
         let endpoint = self.bucket_endpoint.as_deref();
+        let wal = if without_wal { None } else { self.wal.connect(endpoint, true)? };
+        if wal.is_none() && !without_wal {
+            return Err(Failure::usage(
+                "specify the cluster's WAL, or an empty replacement, with --wal; to continue with only the bucket \
+                 and give up any records that exist only in the WAL, add --without-wal",
+            ));
+        }
         let bucket = client(&self.bucket, endpoint)?;
-        let wal = self.wal.connect(endpoint, true)?;
         let progress = Progress::bytes("recovering", None);
         let advance = |bytes| progress.advance(bytes);
         let options = BucketOptions::new(bucket.clone(), random_number()?);

@@ -80,17 +80,20 @@ pub fn connect_wal(
 fn open_wal(url: &str, endpoint: Option<&str>, access: Access) -> Result<Box<dyn WalStore>, StartError> {
     match WalKind::of(url).map_err(|why| BadConfig::new("--wal", why))? {
         WalKind::Bucket => Ok(Box::new(BucketWal(probed_client("--wal", url, endpoint, access)?.bucket))),
-        WalKind::Postgres => Ok(postgres(url).map_err(|error| BadConfig::new("--wal", error.to_string()))?),
+        WalKind::Postgres => {
+            let may_write = access.probe.is_some();
+            Ok(postgres(url, may_write).map_err(|error| BadConfig::new("--wal", error.to_string()))?)
+        }
     }
 }
 
 #[cfg(feature = "postgres")]
-fn postgres(url: &str) -> io::Result<Box<dyn WalStore>> {
-    Ok(Box::new(ottla_bucket::PostgresWal::new(url)?))
+fn postgres(url: &str, may_write: bool) -> io::Result<Box<dyn WalStore>> {
+    Ok(Box::new(ottla_bucket::PostgresWal::new(url, may_write)?))
 }
 
 #[cfg(not(feature = "postgres"))]
-fn postgres(_url: &str) -> io::Result<Box<dyn WalStore>> {
+fn postgres(_url: &str, _may_write: bool) -> io::Result<Box<dyn WalStore>> {
     Err(io::Error::other("it requires the cargo feature `postgres`"))
 }
 

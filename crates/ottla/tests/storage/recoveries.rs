@@ -290,7 +290,7 @@ fn c_47_c_51_a_recovered_wal_fences_clients() {
     fences_clients(&Recovery {
         before,
         copy: None,
-        recover: "wal recover --bucket s3://events/log",
+        recover: "wal recover --bucket s3://events/log --without-wal",
         after: CLUSTER,
     });
 }

@@ -108,7 +108,7 @@ impl Broker {
             RecoveryKind::Restore => (format!("restore {BUCKET} node-1/data"), Storage::Folder),
             RecoveryKind::Resume => (format!("restore {BUCKET} node-1/data --resume"), bucket),
             RecoveryKind::Import => (format!("import folder copy --bucket {BUCKET}"), bucket),
-            RecoveryKind::Wal => (format!("wal recover --bucket {BUCKET}"), bucket),
+            RecoveryKind::Wal => (format!("wal recover --bucket {BUCKET} --without-wal"), bucket),
         };
         self.ottla(&line)?;
         self.deployment.nodes[0].storage = storage;

@@ -42,6 +42,11 @@ impl Deployment {
         self.write_and_verify()
     }
 
+    /// Makes the nodes accept a primary without a synchronous standby from their next start.
+    pub(super) fn trust_storage(&mut self) {
+        self.cluster.set_wal(Some(&format!("{}&ottla_replication=storage", self.pair.url())));
+    }
+
     /// Stops the nodes with SIGTERM.
     pub(super) fn stop(&mut self) -> Result<(), String> {
         self.check_nodes()?;

@@ -3,7 +3,10 @@
 use super::commands::restore;
 use super::deployment::{Deployment, expect_failure, expect_refusal};
 use super::guide;
+use super::requests::LIMIT;
 use super::tables::TABLES;
+use crate::launch::postgres;
+use crate::process;
 
 pub(super) const LOSS: &str = "has lost acknowledged writes";
 
@@ -33,7 +36,33 @@ pub(super) fn unreplicated_rows(deployment: &mut Deployment) -> Result<(), Strin
     deployment.start()
 }
 
+/// The setting is cleared under running nodes, while the standby still follows.
+pub(super) fn asynchronous_standby(deployment: &mut Deployment) -> Result<(), String> {
+    const REFUSAL: &str = "does not wait for a standby";
+    deployment.start()?;
+    deployment.pair.primary.set("synchronous_standby_names", "")?;
+    let writes = deployment.begin_writes();
+    process::wait_until(LIMIT, "the reason in a node's log", || {
+        deployment.expect_hidden(&writes, "without a synchronous standby", |_| Ok(()))?;
+        Ok(deployment.cluster.nodes.iter().any(|node| node.output().contains(REFUSAL)))
+    })?;
+    deployment.pair.primary.set("synchronous_standby_names", "standby")?;
+    deployment.finish_writes(writes)?;
+    deployment.stop()?;
+
+    deployment.pair.primary.set("synchronous_standby_names", "")?;
+    expect_refusal(&mut deployment.cluster.nodes[0], REFUSAL)?;
+    restore(deployment, "copy", &[])?;
+    deployment.cluster.set_wal(Some(&format!("{}&ottla_replication=none", deployment.pair.url())));
+    expect_refusal(&mut deployment.cluster.nodes[0], "is for a single server")?;
+    let only_server = [deployment.pair.primary.port.number];
+    deployment.cluster.set_wal(Some(&postgres::url(&only_server, "sslmode=disable&ottla_replication=none")));
+    deployment.start()
+}
+
+/// The nodes are told, wrongly, that the storage is replicated.
 pub(super) fn asynchronous_failover(deployment: &mut Deployment) -> Result<(), String> {
+    deployment.trust_storage();
     deployment.start()?;
     deployment.await_bundles()?;
     let early_objects = deployment.objects()?;

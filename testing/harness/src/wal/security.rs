@@ -2,6 +2,7 @@
 
 use super::deployment::{Deployment, expect_no_password, expect_refusal, expect_text};
 use super::requests::LIMIT;
+use super::tables::TABLES;
 use crate::certificates::Authority;
 use crate::launch::postgres::{self, PASSWORD};
 use crate::rest::Endpoint;
@@ -54,21 +55,30 @@ fn refuse_password_in_url(deployment: &mut Deployment) -> Result<(), String> {
     Ok(())
 }
 
-/// Default privileges give another role access to the tables, without any command that names them.
+/// Default privileges would give other roles access to each new table, and older versions have left such tables.
 pub(super) fn grants(deployment: &mut Deployment) -> Result<(), String> {
-    let warning = |deployment: &Deployment| {
-        let output = deployment.cluster.nodes[0].output();
-        output.lines().find(|line| line.contains("other roles have privileges")).map(str::to_owned)
+    const REPORTER: &str = r#""daily ""report""""#;
+    let expect_private = |deployment: &Deployment| {
+        let readable = format!(
+            r#"SELECT relname FROM {TABLES} AND has_table_privilege('daily "report"', oid, 'SELECT')"#
+        );
+        let tables = deployment.pair.primary.sql(&readable)?;
+        if tables.is_empty() { Ok(()) } else { Err(format!("another role can read {tables:?}")) }
     };
-    let privileges = "ALTER DEFAULT PRIVILEGES FOR ROLE ottla GRANT SELECT ON TABLES TO reporter";
-    deployment.pair.primary.sql(&format!("CREATE ROLE reporter; {privileges}"))?;
+    deployment.pair.primary.sql(&format!(
+        "CREATE ROLE {REPORTER}; ALTER DEFAULT PRIVILEGES FOR ROLE ottla GRANT SELECT ON TABLES TO {REPORTER}, PUBLIC"
+    ))?;
     deployment.cluster.nodes.truncate(1);
     deployment.start()?;
-    expect_text(&warning(deployment).unwrap_or_default(), "reporter")?;
+    expect_private(deployment)?;
+    if deployment.cluster.nodes[0].output().contains("revoked the privileges") {
+        return Err("a table was readable for a while".to_owned());
+    }
     deployment.stop()?;
-    deployment.pair.primary.sql("DROP OWNED BY reporter")?;
+    deployment.pair.primary.sql(&format!("GRANT SELECT ON ALL TABLES IN SCHEMA public TO {REPORTER}"))?;
     deployment.start()?;
-    warning(deployment).map_or(Ok(()), |line| Err(format!("no role has rights, but: {line}")))
+    expect_text(&deployment.cluster.nodes[0].output(), "revoked the privileges")?;
+    expect_private(deployment)
 }
 
 #[derive(Clone, Copy, Debug)]

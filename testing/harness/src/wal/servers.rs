@@ -21,9 +21,10 @@ pub(super) fn standby_first(deployment: &mut Deployment) -> Result<(), String> {
 
 /// The former primary is first in the URL. It keeps its connections and its old rows, and refuses writes.
 pub(super) fn demoted_primary(deployment: &mut Deployment) -> Result<(), String> {
+    // The pair has no third server that could be the standby of the new primary.
+    deployment.trust_storage();
     deployment.start()?;
     deployment.pair.primary.set("default_transaction_read_only", "on")?;
-    // The pair has no third server that could be its standby.
     deployment.pair.standby.set("synchronous_standby_names", "")?;
     deployment.pair.promote()?;
     deployment.write_and_verify()?;

@@ -1,5 +1,7 @@
 //! The connections of a process to the primary. If the server refuses a new one, requests share the open ones.
 
+use super::replication::Standby;
+use super::sql::Namespace;
 use super::status::Status;
 use ottla_postgres::{Address, Connection};
 use ottla_sync::{Condvar, Mutex};
@@ -20,6 +22,7 @@ const REFUSAL_PAUSE: Duration = Duration::from_secs(10);
 
 pub(super) struct Pool {
     pub(super) address: Address,
+    pub(super) standby: Standby,
     state: Mutex<State>,
     has_room: Condvar,
 }
@@ -47,8 +50,12 @@ impl State {
 }
 
 impl Pool {
-    pub(super) fn new(address: Address) -> Pool {
-        Pool { address, state: Mutex::default(), has_room: Condvar::new() }
+    pub(super) fn new(address: Address, standby: Standby) -> Pool {
+        Pool { address, standby, state: Mutex::default(), has_room: Condvar::new() }
+    }
+
+    pub(super) fn namespace(&self, id: u64, schema: &str) -> Namespace {
+        Namespace::new(id, schema, self.standby)
     }
 
     /// Sends later requests to this server. Returns whether its status is new. A new connection replaces all others,

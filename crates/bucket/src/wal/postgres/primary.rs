@@ -1,9 +1,10 @@
 //! Finds the primary among the servers of the URL, and refuses one that can lose a commit (C-42).
 
 use super::pool::{Lane, Pool};
+use super::replication::{PARAMETER, Standby};
 use super::sql::Namespace;
 use super::status::{Status, ask};
-use ottla_postgres::{Connection, Server, explain, invalid};
+use ottla_postgres::{Connection, explain, invalid};
 use std::cmp::Reverse;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, mpsc};
@@ -33,38 +34,33 @@ pub(super) fn find(pool: &Arc<Pool>, id: u64, known_schema: Option<&str>) -> io:
             "the table {table} is unlogged, so a crash or a failover would empty it: run ALTER TABLE {table} SET LOGGED"
         )));
     }
+    if status.synchronous_names.is_empty() && pool.standby == Standby::Required {
+        return Err(invalid(format!(
+            "{server} does not wait for a standby, so a failover would lose acknowledged records: set \
+             synchronous_standby_names there, or add a parameter to --wal: {PARAMETER}=storage if its disk is \
+             replicated synchronously, as with RDS Multi-AZ, or {PARAMETER}=none if it is the only server"
+        )));
+    }
     if pool.set_primary(&status, connection, is_new_connection) {
-        report(server, &status);
+        let Status { synchronous_names, standbys, .. } = &status;
+        tracing::info!(%server, standbys, ?synchronous_names, "found the WAL primary");
     }
     if status.has_main_table {
-        pool.with(Lane::Others, |connection| mend(connection, &status, &Namespace::new(id, &status.schema)))?;
+        pool.with(Lane::Others, |connection| mend(connection, &status, &pool.namespace(id, &status.schema)))?;
     }
     Ok(status)
 }
 
-fn report(server: &Server, status: &Status) {
-    let Status { synchronous_names, standbys, .. } = status;
-    if synchronous_names.is_empty() {
-        tracing::warn!(
-            %server,
-            standbys,
-            "the WAL primary does not wait for a standby: unless its storage is replicated, as in most \
-             managed services, a failover can lose acknowledged records; set synchronous_standby_names"
-        );
-    } else {
-        tracing::info!(%server, standbys, ?synchronous_names, "found the WAL primary");
-    }
+/// Revokes the privileges of other roles, and repairs what a change of `search_path` has done under a version that
+/// names no schema.
+fn mend(connection: &mut Connection, status: &Status, namespace: &Namespace) -> io::Result<()> {
     if let Some(roles) = &status.other_roles {
+        connection.script(&namespace.make_private())?;
         tracing::warn!(
             ?roles,
-            "other roles have privileges on the WAL tables, which hold records and credentials; remove them \
-             with REVOKE and ALTER DEFAULT PRIVILEGES"
+            "revoked the privileges of other roles on the WAL tables, which hold records and credentials"
         );
     }
-}
-
-/// Repairs what a change of `search_path` has done under a version that names no schema.
-fn mend(connection: &mut Connection, status: &Status, namespace: &Namespace) -> io::Result<()> {
     if status.has_blind_guard {
         connection.script(&namespace.define_guard())?.replicated()?;
     }

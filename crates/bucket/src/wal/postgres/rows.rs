@@ -131,7 +131,7 @@ impl Database for Rows {
     fn find_primary(&self) -> io::Result<ServerId> {
         let status = primary::find(&self.pool, self.id, self.namespace.get().map(Namespace::schema))?;
         if status.has_main_table {
-            self.namespace.get_or_init(|| Namespace::new(self.id, &status.schema));
+            self.namespace.get_or_init(|| self.pool.namespace(self.id, &status.schema));
         }
         Ok(status.id)
     }

@@ -5,6 +5,7 @@
 //! table, which is dropped when only seals remain (C-43). The *main table* keeps those seals. While a span has a table,
 //! that has all its rows, and only it takes new ones.
 
+use super::replication::Standby;
 use crate::wal::database::{Barrier, ServerId};
 use std::fmt;
 
@@ -60,6 +61,7 @@ pub(super) struct Namespace {
     id: u64,
     schema: String,
     qualified: String,
+    standby: Standby,
 }
 
 impl fmt::Display for Namespace {
@@ -69,11 +71,12 @@ impl fmt::Display for Namespace {
 }
 
 impl Namespace {
-    pub(super) fn new(id: u64, schema: &str) -> Namespace {
+    pub(super) fn new(id: u64, schema: &str, standby: Standby) -> Namespace {
         Namespace {
             id,
             schema: schema.to_owned(),
             qualified: format!("{}.{}", identifier(schema), main_table(id)),
+            standby,
         }
     }
 
@@ -111,9 +114,46 @@ impl Namespace {
         )
     }
 
-    /// The call that is part of every transaction.
-    fn guard(&self, server: ServerId, barrier: Barrier) -> String {
-        format!("{self}_guard({}, {})", server.0, barrier == Barrier::With)
+    /// Gives `relation` and `role` for each grant on a table that this user owns, except those to the owner.
+    fn foreign_grants(&self) -> String {
+        format!(
+            "SELECT DISTINCT oid::regclass::text AS relation,
+                CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END AS role
+            FROM (SELECT oid, relowner, (aclexplode(relacl)).grantee FROM {}) AS grants
+            WHERE grantee <> relowner AND pg_has_role(relowner, 'USAGE')",
+            self.all_tables()
+        )
+    }
+
+    /// Default privileges apply to every new table, so this is part of each transaction that creates one. It skips a
+    /// table that another node drops or revokes at the same time.
+    fn revoke_grants(&self) -> String {
+        format!(
+            "DO $$ DECLARE one record; BEGIN
+                FOR one IN {} LOOP BEGIN
+                    EXECUTE format('REVOKE ALL ON %s FROM %s CASCADE', one.relation, one.role);
+                EXCEPTION WHEN undefined_table OR internal_error THEN NULL;
+                END; END LOOP;
+            END $$",
+            self.foreign_grants()
+        )
+    }
+
+    /// It does not wait for the standby, because the next primary is checked again.
+    pub(super) fn make_private(&self) -> String {
+        format!("{BEGIN}; SET LOCAL synchronous_commit = local; {}; COMMIT", self.revoke_grants())
+    }
+
+    /// The call that is part of every transaction. The standby is checked outside the function, which nodes of all
+    /// versions and settings share. A reload can clear the setting, as Patroni does when it has no standby.
+    fn guard(&self, ServerId(id): ServerId, barrier: Barrier) -> String {
+        let server = match self.standby {
+            Standby::Required => {
+                format!("CASE current_setting('synchronous_standby_names') WHEN '' THEN 0 ELSE {id} END")
+            }
+            Standby::Optional => id.to_string(),
+        };
+        format!("{self}_guard({server}, {})", barrier == Barrier::With)
     }
 
     pub(super) fn create(&self, server: ServerId, owner: &str) -> String {
@@ -126,8 +166,10 @@ impl Namespace {
             INSERT INTO {self} VALUES ('{OWNER}', decode('{owner}', 'hex')), ('{HIGHEST_DELETED}', '')
                 ON CONFLICT DO NOTHING;
             {};
+            {};
             SELECT {guard};
             COMMIT",
+            self.revoke_grants(),
             self.define_guard()
         )
     }
@@ -166,14 +208,13 @@ impl Namespace {
                 current_setting('transaction_read_only') = 'on' AS is_read_only,
                 current_setting('fsync') = 'on' AS has_fsync,
                 (SELECT min(oid::regclass::text) FROM {tables} AND relpersistence <> 'p') AS unlogged_table,
-                (SELECT string_agg(DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, ', ')
-                    FROM (SELECT relowner, (aclexplode(relacl)).grantee FROM {tables}) AS grants
-                    WHERE grantee <> relowner) AS other_roles,
+                (SELECT string_agg(DISTINCT role, ', ') FROM ({grants}) AS grants) AS other_roles,
                 EXISTS (SELECT FROM pg_proc WHERE proname = '{name}_guard' AND pronamespace = {schema}
                     AND NOT pg_function_is_visible(oid) AND strpos(prosrc, '.{name}') = 0) AS has_blind_guard,
                 current_setting('synchronous_standby_names') AS synchronous_names,
                 (SELECT count(*) FROM pg_stat_replication WHERE application_name <> 'pg_basebackup') AS standbys",
             tables = self.all_tables(),
+            grants = self.foreign_grants(),
             name = self.name(),
             schema = self.schema_id()
         )
@@ -192,7 +233,7 @@ impl Namespace {
 
     /// Moves the rows of a stray table to where they belong.
     pub(super) fn adopt(&self, server: ServerId, schema: &str, span: u64) -> String {
-        let stray = Namespace::new(self.id, schema).table(Some(span));
+        let stray = Namespace::new(self.id, schema, self.standby).table(Some(span));
         format!(
             "{}; LOCK TABLE {stray};
             INSERT INTO {self}_{span} SELECT * FROM {stray} ON CONFLICT DO NOTHING;
@@ -226,9 +267,11 @@ impl Namespace {
             "{};
             CREATE TABLE IF NOT EXISTS {self}_{span} (LIKE {self} INCLUDING ALL)
                 WITH (autovacuum_enabled = off, toast_tuple_target = 8160);
+            {};
             INSERT INTO {self}_{span} SELECT * FROM {self} WHERE right(key, 20) BETWEEN '{first:020}' AND '{last:020}'
                 ON CONFLICT DO NOTHING",
-            self.lock_span(server, span)
+            self.lock_span(server, span),
+            self.revoke_grants()
         )
     }
 

@@ -1,5 +1,6 @@
 //! Asks one server whether it is a primary, and how safe its commits are.
 
+use super::replication::Standby;
 use super::sql::{self, Namespace};
 use crate::wal::database::ServerId;
 use ottla_postgres::{Connection, explain, invalid};
@@ -15,7 +16,7 @@ pub(super) struct Status {
     pub(super) timeline: String,
     pub(super) has_fsync: bool,
     pub(super) unlogged_table: Option<String>,
-    /// The roles other than the owner that have rights on the tables.
+    /// The roles other than the owner that have rights on the tables, as far as this user can revoke them.
     pub(super) other_roles: Option<String>,
     /// The guard function names the main table without a schema, and `search_path` does not lead there.
     pub(super) has_blind_guard: bool,
@@ -42,7 +43,7 @@ pub(super) fn ask(
     let schemas = query(&sql::find_schema(id))?;
     let found = known_schema.or(schemas.try_get(0).map_err(explain)?);
     let schema = found.or(schemas.try_get(1).map_err(explain)?).unwrap_or("public");
-    let row = query(&Namespace::new(id, schema).status())?;
+    let row = query(&Namespace::new(id, schema, Standby::Optional).status())?;
     if row.try_get("is_read_only").map_err(explain)? {
         return Err(io::Error::other("it is a standby, or read-only"));
     }
