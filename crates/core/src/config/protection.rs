@@ -88,6 +88,14 @@ impl Settings {
         })
     }
 
+    /// The protections that were given, and keep data that the defaults would delete.
+    pub fn protections_beyond_defaults(&self) -> Protections {
+        let defaults = Settings::default();
+        let mut given = self.given_protections();
+        given.retain(|name, own| protects_less(name, &defaults.protection(name), own));
+        given
+    }
+
     /// The stored values that override these settings, because the key is either omitted or set to keep less data.
     pub(crate) fn overruled_by(&self, kept: &Protections) -> Protections {
         let given = self.given_protections();

@@ -2,13 +2,14 @@
 
 use super::Importer;
 use crate::failure::ImportFailure;
-use ottla_core::config::{Protections, SECURITY_KEYS, Settings, broker_key};
+use ottla_core::config::{HISTORY, Protections, RETENTION, SECURITY_KEYS, Settings, broker_key, is_protection};
 use ottla_core::nodes::is_shared;
 use ottla_core::partitions::Isolation;
 use ottla_types::{Millis, TopicPartition};
 use ottla_wire::messages::describe_configs_response::DescribeConfigsResourceResult as Entry;
 
-const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
+/// The keys that apply if [`RETENTION`] is not set.
+const RETENTION_SYNONYMS: [&str; 2] = ["log.retention.minutes", "log.retention.hours"];
 /// Before Kafka 4, this key limits timestamps in both directions, and has no limit by default.
 pub(super) const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
 const TIMESTAMP_LIMITS: [&str; 2] = ["message.timestamp.after.max.ms", "message.timestamp.before.max.ms"];
@@ -24,6 +25,14 @@ pub(super) fn timestamp_limits(entries: &[Entry], prefix: &str) -> Vec<(String, 
         (name, own.unwrap_or(difference).to_owned())
     };
     TIMESTAMP_LIMITS.map(limit).into()
+}
+
+/// The settings of a source's broker without which the copy would delete more, also in topics that are created later.
+/// A history only undoes deletions, and the copy's is a new one.
+fn stronger_protections(values: &Protections) -> Protections {
+    let mut values = values.clone();
+    values.retain(|name, _| (is_protection(name) && name != HISTORY) || RETENTION_SYNONYMS.contains(&name.as_str()));
+    Settings::default().overlaid(&values).protections_beyond_defaults()
 }
 
 impl Importer {
@@ -45,18 +54,13 @@ impl Importer {
             .filter_map(|entry| Some((entry.name.to_string(), entry.value.as_deref()?.to_owned())));
         let mut values = Protections::from_iter(values);
         values.extend(timestamp_limits(entries, "log."));
-        // No topic can carry this one, and a group that pauses for longer than the default would lose its offsets.
-        let is_longer = |minutes: &&String| {
-            minutes
-                .parse::<i32>()
-                .is_ok_and(|minutes| i64::from(minutes) * 60_000 > Settings::default().offsets_retention.0)
-        };
-        let longer = values.get(OFFSETS_RETENTION).filter(is_longer);
-        let mut protections =
-            Protections::from_iter(longer.map(|minutes| (OFFSETS_RETENTION.to_owned(), minutes.clone())));
+        let mut protections = stronger_protections(&values);
         protections
             .extend(self.target.read(|shard| shard.catalog().given_settings().given_protections()).await?);
         self.target.protect(protections.clone()).await?;
+        if protections.contains_key(RETENTION) {
+            values.retain(|name, _| !RETENTION_SYNONYMS.contains(&name.as_str()));
+        }
         self.report.stored_settings = protections;
 
         let defaults = self.defaults_of_copy().await?;

@@ -104,6 +104,12 @@ impl Importer {
         names: &[String],
     ) -> Result<BTreeMap<String, Configs>, ImportFailure> {
         let defaults = self.defaults_of_copy().await?;
+        // A start with other flags can replace a stored setting, so a copied topic must not rely on one.
+        let dynamic = self.target.read(|shard| shard.catalog().broker_configs().cluster_default().clone());
+        let without_stored = Settings::default().overlaid(&dynamic.await?);
+        let is_needed = |(key, value): &(String, String)| {
+            is_unlike_default(key, value, &defaults) || is_unlike_default(key, value, &without_stored)
+        };
         let client = &self.source.client;
         let described =
             client.retrying("the configurations of topics", || self.describe(Node::Any, TOPIC, names)).await;
@@ -128,7 +134,7 @@ impl Importer {
             inherited.extend(timestamp_limits(&result.configs, ""));
             configs.remove(TIMESTAMP_DIFFERENCE);
             for (key, value) in
-                inherited.into_iter().filter(|(key, value)| is_unlike_default(key, value, &defaults))
+                inherited.into_iter().filter(is_needed)
             {
                 self.report.inherited.insert(format!("{key}={value}"));
                 configs.insert(key, value);

@@ -112,6 +112,27 @@ fn settings_of_the_brokers_are_carried_over_or_named() {
 }
 
 #[test]
+fn topics_that_are_created_after_the_switch_keep_as_much_as_on_the_source() {
+    let keeps_more = "--set log.retention.hours=-1 --set log.cleaner.delete.retention.ms=999000000";
+    let step = Move::new(&format!("--memory {keeps_more} --set log.retention.bytes=1000000"), "--data copy");
+    let report = step.import("--finish");
+    assert_eq!(
+        report["stored_settings"],
+        json!({"log.retention.ms": "-1", "log.cleaner.delete.retention.ms": "999000000"})
+    );
+    assert_eq!(report["other_settings"], json!({"log.retention.bytes": "1000000"}));
+
+    let copy = step.world.serve("--data copy --set log.retention.check.interval.ms=50");
+    step.on(&copy, "topic create short -c retention.ms=1000", "");
+    let old = record_at(SystemTime::now() - 30 * 24 * HOUR, "old");
+    for topic in ["new", "short"] {
+        step.on(&copy, &format!("produce {topic} --input json"), &old);
+    }
+    wait_until("retention has run", || step.on(&copy, "consume short -e", "").is_empty());
+    assert_eq!(step.on(&copy, "consume new -e", ""), "old\n");
+}
+
+#[test]
 fn stray_keys_of_server_properties_are_all_named_in_plain_text() {
     let world = World::new();
     std::fs::write(world.path("server.properties"), "first.stray=1\nsecond.stray=2\n").unwrap();
