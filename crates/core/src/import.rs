@@ -10,8 +10,8 @@
 use crate::effect::{Effects, Ticket};
 use crate::partitions::{Partition, Partitions};
 use ottla_types::record::{
-    ImportStage, ImportUpdated, LogRecord, Marker, MarkerAppended, PartitionRecord, ProducerIdsReserved,
-    ProducerState, ProducersExpired, TransactionRecord,
+    ImportStage, ImportUpdated, LogRecord, Marker, MarkerAppended, OffsetRecord, PartitionRecord,
+    ProducerIdsReserved, ProducerState, ProducersExpired, TransactionRecord,
 };
 use ottla_types::{Millis, Offset, ProducerId, TopicPartition};
 
@@ -23,7 +23,8 @@ const HIGHEST_COUNTED_ID: i64 = 1 << 52;
 /// A partition with more producers forgets those without an open transaction. Its history may have millions.
 const MAX_PRODUCERS: usize = 16;
 
-/// Appends records as they are. The first record of an import is its [`ImportUpdated`].
+/// Appends records as they are. The first record of an import is its [`ImportUpdated`]. A finished import takes only
+/// the offsets that groups have committed in the source since.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ImportRecords {
     /// Where each partition that gets batches must end. So no batch can follow one that the log has refused.
@@ -97,11 +98,13 @@ impl Import {
     }
 
     fn append(&self, command: ImportRecords, others: Others<'_>, out: &mut Effects) -> ImportReply {
-        let is_copying = match &self.0 {
-            Some(state) => state.stage == ImportStage::Copying,
+        let is_commit =
+            |record: &LogRecord| matches!(record, LogRecord::Offsets(OffsetRecord::OffsetsCommitted(_)));
+        let is_allowed = match &self.0 {
+            Some(state) => state.stage == ImportStage::Copying || command.records.iter().all(is_commit),
             None => matches!(command.records.first(), Some(LogRecord::Import(_))),
         };
-        if !is_copying {
+        if !is_allowed {
             return Err(ImportError::NotImporting);
         }
         for (at, end) in command.ends {

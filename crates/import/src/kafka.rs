@@ -7,6 +7,7 @@ mod access;
 mod behaviour;
 mod compare;
 mod configs;
+mod differences;
 mod fetcher;
 mod finish;
 mod group_listing;
@@ -15,6 +16,7 @@ mod legacy;
 mod meter;
 mod preview;
 mod records;
+mod refinish;
 mod report;
 mod schemas;
 mod source;
@@ -32,7 +34,7 @@ use crate::target::Target;
 use fetcher::Fetcher;
 use meter::Meter;
 use ottla_client::Client;
-use ottla_node::Config;
+use ottla_node::{Config, Storage};
 use ottla_types::record::{ImportStage, ImportUpdated};
 use ottla_types::{Millis, TopicId, TopicPartition};
 use source::Source;
@@ -55,7 +57,8 @@ pub enum Mode {
     Follow,
     /// Catches up, proves that the source is at rest, and lets brokers serve the copy.
     Finish {
-        /// Accepts active groups, open transactions, and essential parts that the source does not reveal.
+        /// Accepts active groups, open transactions, essential parts that the source does not reveal, and differences
+        /// between the source and a finished copy.
         force: bool,
     },
 }
@@ -108,9 +111,18 @@ pub async fn import_kafka(
 ) -> Result<Report, ImportFailure> {
     let mode = options.mode;
     let depth = options.verify;
+    let in_memory = Config {
+        storage: Storage::Memory,
+        bucket: None,
+        wal: None,
+        archive: false,
+        ..options.config.clone()
+    };
     let mut importer = Importer::start(client, options, output).await?;
     match mode {
-        _ if importer.is_finished() => importer.finish_again(depth).await?,
+        Mode::Finish { force } if importer.is_finished() => {
+            importer.finish_again(&in_memory, depth, force).await?
+        }
         Mode::DryRun => importer.preview().await?,
         Mode::Follow => tokio::select! {
             biased;
@@ -187,19 +199,25 @@ impl Importer {
     /// Copies everything other than records and transactional ids.
     async fn copy_metadata(&mut self) -> Result<(), ImportFailure> {
         self.copy_definitions().await?;
-        self.copy_groups(groups::OffsetRead::Changes).await.map(drop)
+        let now = self.target.wall().await?;
+        self.copy_groups(groups::OffsetRead::Changes, now).await.map(drop)
     }
 
     /// Copies topics without their records, configurations, rights and schemas.
     async fn copy_definitions(&mut self) -> Result<(), ImportFailure> {
+        self.copy_catalog().await?;
+        self.copy_schemas().await
+    }
+
+    /// Copies topics without their records, configurations and rights.
+    async fn copy_catalog(&mut self) -> Result<(), ImportFailure> {
         self.report.left_out.clear();
         self.report.missing.clear();
         self.source.check_cluster().await?;
         self.copy_cluster_configs().await?;
         self.copy_topics().await?;
         self.copy_topic_configs().await?;
-        self.copy_access().await?;
-        self.copy_schemas().await
+        self.copy_access().await
     }
 
     /// Returns only a failure that waiting does not mend.

@@ -56,7 +56,7 @@ pub(crate) struct ImportKafka {
     #[arg(long)]
     finish: bool,
     /// Finish even if groups are active or hidden, or the copy has lagged for too long. Open transactions are aborted
-    /// in the copy.
+    /// in the copy. For a finished copy, accept differences other than missing records.
     #[arg(long, requires = "finish")]
     force: bool,
     /// Show what would and would not be copied, and what will behave differently, without writing anything.

@@ -25,7 +25,15 @@ impl Importer {
         else {
             return Ok(());
         };
-        let mut names: BTreeSet<_> = response.results.iter().map(|user| user.user.to_string()).collect();
+        self.note_users_without_password(response.results.iter().map(|user| user.user.to_string()).collect())
+            .await
+    }
+
+    /// `names` are the users of the source.
+    pub(super) async fn note_users_without_password(
+        &mut self,
+        mut names: BTreeSet<String>,
+    ) -> Result<(), ImportFailure> {
         let missing = self.target.read(move |shard| {
             for (name, _) in shard.users().all() {
                 names.remove(name);

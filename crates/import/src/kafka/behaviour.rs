@@ -2,7 +2,9 @@
 
 use super::Importer;
 use crate::failure::ImportFailure;
-use ottla_core::config::{HISTORY, Protections, RETENTION, SECURITY_KEYS, Settings, broker_key, is_protection};
+use ottla_core::config::{
+    HISTORY, Protections, RETENTION, SECURITY_KEYS, Settings, broker_key, is_protection,
+};
 use ottla_core::nodes::is_shared;
 use ottla_core::partitions::Isolation;
 use ottla_types::{Millis, TopicPartition};
@@ -31,7 +33,9 @@ pub(super) fn timestamp_limits(entries: &[Entry], prefix: &str) -> Vec<(String, 
 /// A history only undoes deletions, and the copy's is a new one.
 fn stronger_protections(values: &Protections) -> Protections {
     let mut values = values.clone();
-    values.retain(|name, _| (is_protection(name) && name != HISTORY) || RETENTION_SYNONYMS.contains(&name.as_str()));
+    values.retain(|name, _| {
+        (is_protection(name) && name != HISTORY) || RETENTION_SYNONYMS.contains(&name.as_str())
+    });
     Settings::default().overlaid(&values).protections_beyond_defaults()
 }
 

@@ -133,9 +133,7 @@ impl Importer {
             let mut inherited = Configs::from_iter(inherited);
             inherited.extend(timestamp_limits(&result.configs, ""));
             configs.remove(TIMESTAMP_DIFFERENCE);
-            for (key, value) in
-                inherited.into_iter().filter(is_needed)
-            {
+            for (key, value) in inherited.into_iter().filter(is_needed) {
                 self.report.inherited.insert(format!("{key}={value}"));
                 configs.insert(key, value);
             }

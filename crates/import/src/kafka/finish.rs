@@ -9,7 +9,7 @@ use super::report::some_of;
 use super::transactions::{self, SourceTransaction};
 use super::verify::Verification;
 use super::{Importer, topics};
-use crate::failure::{Cause, ImportFailure};
+use crate::failure::ImportFailure;
 use ottla_client::{Isolation, Start};
 use ottla_core::Shard;
 use ottla_core::import::open_transactions;
@@ -44,7 +44,8 @@ impl Importer {
         let open_partitions = self.target.read(open_partitions).await?;
         let open = self.name_open(&transactions, &open_partitions)?;
         let read = if force || !open.is_empty() { OffsetRead::All } else { OffsetRead::Stable };
-        let active = self.copy_groups(read).await?;
+        let now = self.target.wall().await?;
+        let active = self.copy_groups(read, now).await?;
         let undecidable = self.find_lost_marker(&open_partitions).await?;
         self.copy_schemas().await?;
         let written = self.written_topics(|source, copy| Some(source) != copy).await?;
@@ -72,14 +73,16 @@ impl Importer {
                  groups and aborts the transactions in the copy.",
             ));
         }
-        let now = self.target.wall().await?;
-        self.target.append(transactions.iter().map(|one| one.to_record(now)).collect()).await?;
+        self.state.caught_up = now;
+        let mut records = Vec::from_iter(transactions.iter().map(|one| one.to_record(now)));
+        records.push(self.state.clone().into());
+        self.target.append(records).await?;
         self.report.aborted = open;
         self.report.active_groups = active;
         self.close().await
     }
 
-    fn check_essentials(&self, force: bool) -> Result<(), ImportFailure> {
+    pub(super) fn check_essentials(&self, force: bool) -> Result<(), ImportFailure> {
         if force || self.report.missing.is_empty() {
             return Ok(());
         }
@@ -91,33 +94,12 @@ impl Importer {
     }
 
     /// The last step, which does not access the source.
-    async fn close(&mut self) -> Result<(), ImportFailure> {
+    pub(super) async fn close(&mut self) -> Result<(), ImportFailure> {
         if self.state.stage != ImportStage::Finished {
             self.target.finish().await?;
             self.state.stage = ImportStage::Finished;
         }
         Ok(())
-    }
-
-    /// Completes an interrupted `--finish`, and compares the copy with the source. It copies nothing, because a broker
-    /// may have given the same offsets to other records.
-    pub(super) async fn finish_again(&mut self, depth: Verification) -> Result<(), ImportFailure> {
-        const REMEDY: &str = "A client has kept using the source. Stop it, and then mirror its records, or \
-                              import again into a new directory or prefix.";
-        self.close().await?;
-        let written = self.written_topics(|source, copy| Some(source) > copy).await?;
-        if !written.is_empty() {
-            let what = format!(
-                "since the import was finished, the source has received records that the copy lacks, in {}",
-                some_of(&written)
-            );
-            return Err(ImportFailure::new(what).remedy(REMEDY));
-        }
-        self.verify(depth).await.map_err(|failure| match *failure.cause {
-            Cause::Other(_) => failure.remedy(REMEDY),
-            _ => failure,
-        })?;
-        self.compare_groups().await
     }
 
     /// The open transactions that concern the chosen topics.
@@ -162,7 +144,7 @@ impl Importer {
 
     /// The topics that have a partition for which `differs` returns true. It receives the end offsets in the source and
     /// in the copy, the latter being `None` if the copy lacks the partition.
-    async fn written_topics(
+    pub(super) async fn written_topics(
         &self,
         differs: fn(i64, Option<i64>) -> bool,
     ) -> Result<Vec<String>, ImportFailure> {

@@ -11,8 +11,8 @@ use ottla_core::Shard;
 use ottla_core::groups::empty_consumer_group;
 use ottla_core::groups::share::SetStartOffsets;
 use ottla_core::offsets::OffsetLookup;
-use ottla_types::record::GroupDeleted;
-use ottla_types::{Offset, TopicPartition};
+use ottla_types::record::{GroupDeleted, LogRecord};
+use ottla_types::{Millis, Offset, TopicPartition};
 use ottla_wire::messages::DescribeShareGroupOffsetsRequest;
 use ottla_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as ShareQuery;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,11 +49,30 @@ struct SourceGroups {
     is_complete: bool,
 }
 
+/// How the groups of the source relate to those of a finished copy.
+#[derive(Default)]
+pub(super) struct GroupChanges {
+    /// The groups with members in the source.
+    pub(super) active: Vec<String>,
+    /// The groups that have other offsets in the source, and have not committed on the copy.
+    pub(super) updated: Vec<String>,
+    /// The records that give those groups the offsets of the source.
+    pub(super) commits: Vec<LogRecord>,
+    /// The other groups that are further ahead in the source.
+    pub(super) advanced: Vec<String>,
+    /// The remaining groups that differ.
+    pub(super) changed: Vec<String>,
+}
+
 type ListedOffsets = Vec<(SourceGroup, Result<Vec<SourceOffset>, ClientError>)>;
 
 impl Importer {
-    /// Returns the groups with members that would be cut off from their topics.
-    pub(super) async fn copy_groups(&mut self, read: OffsetRead) -> Result<Vec<String>, ImportFailure> {
+    /// Commits the offsets at the time `now`. Returns the groups with members that would be cut off from their topics.
+    pub(super) async fn copy_groups(
+        &mut self,
+        read: OffsetRead,
+        now: Millis,
+    ) -> Result<Vec<String>, ImportFailure> {
         let SourceGroups { mut positions, active, active_consumers, refused, is_complete } =
             self.read_groups(read).await?;
         let mut records = Vec::new();
@@ -71,7 +90,6 @@ impl Importer {
             // A member that keeps running rejoins after `UNKNOWN_MEMBER_ID`, but fails after `GROUP_ID_NOT_FOUND`.
             records.extend(active_consumers.into_iter().map(|id| empty_consumer_group(id).into()));
         }
-        let now = self.target.wall().await?;
         let (shares, consumers): (Vec<_>, Vec<_>) =
             positions.into_iter().partition(|(_, group)| group.is_share);
         records.extend(consumers.into_iter().flat_map(|(id, group)| commits(&id, group.offsets, now)));
@@ -85,19 +103,30 @@ impl Importer {
         Ok(active)
     }
 
-    /// Reports the groups whose offsets differ between the source and a finished copy.
-    pub(super) async fn compare_groups(&mut self) -> Result<(), ImportFailure> {
-        let groups = self.read_groups(OffsetRead::All).await?.positions;
+    /// Changes nothing.
+    pub(super) async fn compare_groups(&mut self, read: OffsetRead) -> Result<GroupChanges, ImportFailure> {
+        let SourceGroups { positions, active, .. } = self.read_groups(read).await?;
+        let finished = self.state.caught_up;
         let copies = BTreeMap::from_iter(self.target.read(groups_of_copy).await?);
-        for (id, source) in groups {
-            let in_copy = |at| Some(copies.get(&id)?.offsets.get(at)?.0);
-            if source.offsets.iter().any(|(at, (offset, _))| in_copy(at) < Some(*offset)) {
-                self.report.advanced_groups.push(id);
-            } else if copies.get(&id) != Some(&source) {
-                self.report.changed_groups.push(id);
+        let used = self.target.read(move |shard| used_groups(shard, finished)).await?;
+        let mut changes = GroupChanges { active, ..GroupChanges::default() };
+        for (id, source) in positions {
+            let in_copy = |at| copies.get(&id)?.offsets.get(at);
+            if source.offsets.iter().all(|(at, position)| in_copy(at) == Some(position)) {
+                continue;
+            }
+            let is_ahead =
+                |(at, (offset, _)): (_, &(Offset, _))| in_copy(at).is_none_or(|own| own.0 < *offset);
+            if !source.is_share && !used.contains(&id) {
+                changes.commits.extend(commits(&id, source.offsets.clone(), finished));
+                changes.updated.push(id);
+            } else if source.offsets.iter().any(is_ahead) {
+                changes.advanced.push(id);
+            } else {
+                changes.changed.push(id);
             }
         }
-        Ok(())
+        Ok(changes)
     }
 
     async fn read_groups(&mut self, read: OffsetRead) -> Result<SourceGroups, ImportFailure> {
@@ -206,6 +235,16 @@ fn groups_of_copy(shard: &Shard) -> Vec<(String, Positions)> {
         }
     };
     shard.groups().ids().map(|id| (id.to_owned(), positions(id))).collect()
+}
+
+/// The groups that may have run on the copy. A share group does not remember when it has moved.
+fn used_groups(shard: &Shard, finished: Millis) -> BTreeSet<String> {
+    let is_used = |id: &&str| {
+        let is_later = |found| matches!(found, OffsetLookup::Offset(committed) if committed.at != finished);
+        shard.groups().share(id).is_some()
+            || shard.offsets().fetch_all(id, false).any(|(_, found)| is_later(found))
+    };
+    shard.groups().ids().filter(is_used).map(str::to_owned).collect()
 }
 
 async fn share_offsets(

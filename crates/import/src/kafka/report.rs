@@ -54,10 +54,16 @@ pub struct Report {
     pub aborted: Vec<String>,
     /// The groups that had members when the copy was finished.
     pub active_groups: Vec<String>,
-    /// The groups that have continued to read from the source since then.
+    /// The groups whose offsets a repeated `--finish` has copied again.
+    pub updated_groups: Vec<String>,
+    /// The groups that are further ahead in the source, but may also have run on the copy.
     pub advanced_groups: Vec<String>,
-    /// The other groups whose offsets or metadata have changed since then, on either side.
+    /// The other groups that may have run on the copy, and have other offsets or metadata there.
     pub changed_groups: Vec<String>,
+    /// The differences between the source and a finished copy that `--force` has accepted.
+    pub differences: Vec<String>,
+    /// The topics and schemas that a finished copy has, and the source lacks.
+    pub only_in_copy: Vec<String>,
     /// The topics whose `max.message.bytes` is more than any Ottla broker accepts.
     pub oversized_topics: BTreeSet<String>,
     /// The topics of the source, in a dry run.
@@ -174,15 +180,14 @@ impl Report {
             ("users that need a password (`ottla user add`)", Vec::from_iter(self.users.clone())),
             ("transactions aborted in the copy", self.aborted.clone()),
             ("groups that were active and may reprocess records", self.active_groups.clone()),
+            ("groups whose newer offsets were copied", self.updated_groups.clone()),
             (
                 "warning: groups that kept reading from the source and will reprocess records on the copy",
                 self.advanced_groups.clone(),
             ),
-            (
-                "warning: groups with other offsets on the source, which are not copied; this is expected only if \
-                 they have already run on the copy",
-                self.changed_groups.clone(),
-            ),
+            ("groups that keep the offsets that they have on the copy", self.changed_groups.clone()),
+            ("warning: the source and the copy differ in", self.differences.clone()),
+            ("only in the copy", self.only_in_copy.clone()),
         ] {
             notes.extend((!names.is_empty()).then(|| format!("{what}: {}", names.join(", "))));
         }

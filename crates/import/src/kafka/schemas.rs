@@ -16,6 +16,7 @@ use super::Importer;
 use crate::failure::ImportFailure;
 use ottla_client::Client;
 use ottla_core::registry::Schemas;
+use ottla_types::record::LogRecord;
 use ottla_wire::ErrorCode;
 
 const DEFAULT_TOPIC: &str = "_schemas";
@@ -69,6 +70,14 @@ impl SchemaOrigin {
 impl Importer {
     /// Makes the registry of the copy equal to that of the source.
     pub(super) async fn copy_schemas(&mut self) -> Result<(), ImportFailure> {
+        for records in self.schema_changes().await?.chunks(RECORDS_PER_APPEND) {
+            self.target.append(records.to_vec()).await?;
+        }
+        Ok(())
+    }
+
+    /// The records that would do so.
+    pub(super) async fn schema_changes(&mut self) -> Result<Vec<LogRecord>, ImportFailure> {
         let SourceSchemas { state, warnings } = self.schemas.read(&self.source.client).await?;
         self.report.schema_warnings = warnings;
         let Some(goal) = state else {
@@ -81,12 +90,8 @@ impl Importer {
                     "Repeat --registry or --schemas-topic, or keep them as they are with --no-schemas.",
                 ));
             }
-            return Ok(());
+            return Ok(Vec::new());
         };
-        let records = self.target.read(move |shard| shard.registry().records_towards(&goal)).await?;
-        for records in records.chunks(RECORDS_PER_APPEND) {
-            self.target.append(records.to_vec()).await?;
-        }
-        Ok(())
+        self.target.read(move |shard| shard.registry().records_towards(&goal)).await
     }
 }

@@ -54,7 +54,10 @@ impl Reader {
         let address = node.internal.unwrap();
         let socket = TcpStream::connect(address).unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        Reader(StreamOwned::new(ClientConnection::new(Arc::new(config), address.ip().into()).unwrap(), socket))
+        Reader(StreamOwned::new(
+            ClientConnection::new(Arc::new(config), address.ip().into()).unwrap(),
+            socket,
+        ))
     }
 
     /// Returns the connection if the node has responded.
@@ -73,7 +76,8 @@ impl Reader {
 
     /// Claims to forward the requests of a super user.
     async fn act_as_admin(self) -> io::Result<Reader> {
-        let admin = DefaultPrincipalData { r#type: "User".into(), name: "admin".into(), ..Default::default() };
+        let admin =
+            DefaultPrincipalData { r#type: "User".into(), name: "admin".into(), ..Default::default() };
         let envelope = EnvelopeRequest {
             request_principal: Some(admin.to_bytes(0).unwrap()),
             client_host_address: "127.0.0.1:1".into(),

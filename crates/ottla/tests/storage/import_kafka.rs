@@ -180,7 +180,9 @@ async fn finish_names_what_is_in_use_and_force_aborts_it() {
     member.kill().unwrap();
     member.wait().unwrap();
     assert_eq!(report["aborted_transactions"], json!(["forgotten"]));
-    assert_eq!(step.import("--finish")["copied_bytes"], 0);
+    // The member's session outlasts its process.
+    step.refuses("--finish", "active groups: busy");
+    assert_eq!(step.import("--finish --force")["copied_bytes"], 0);
     step.refuses("", "is already finished");
     let copy = step.world.serve("--data copy");
     assert_eq!(step.on(&copy, "consume t -e --isolation read_committed", ""), "plain\n");

@@ -9,7 +9,9 @@ pub struct ImportUpdated {
     pub stage: ImportStage,
     /// The pattern that chooses the topics; none for all.
     pub topics: Option<String>,
-    /// The copy has everything that the source had at this wall time. At first it is the start of the import.
+    /// The copy has everything that the source had at this wall time. At first it is the start of the import. In a
+    /// finished one, it is also the commit time of the copied offsets, which tells them from those of the copy's
+    /// clients.
     pub caught_up: Millis,
     /// The topics of which the source may have compacted tombstones or markers away before they were copied.
     pub late_topics: Vec<String>,

@@ -65,6 +65,9 @@ pub(super) fn document(report: &Report, is_dry_run: bool) -> Value {
         "active_groups": report.active_groups,
         "advanced_groups": report.advanced_groups,
         "changed_groups": report.changed_groups,
+        "updated_groups": report.updated_groups,
+        "differences": report.differences,
+        "only_in_copy": report.only_in_copy,
         "oversized_topics": report.oversized_topics,
     })
 }

@@ -23,10 +23,6 @@ fn a_second_finish_compares_the_copy_with_the_source() {
     let report = step.import("--finish --verify all");
     assert_eq!((&report["verified"], &report["advanced_groups"]), (&json!("all"), &json!([])));
     assert_eq!(report["changed_groups"], json!([]));
-    step.on_source("group reset readers --topic t --to 0", "");
-    assert_eq!(step.import("--finish")["changed_groups"], json!(["readers"]));
-    step.on_source("consume t -e --group readers", "");
-    assert_eq!(step.import("--finish")["advanced_groups"], json!(["readers"]));
     step.on_source("produce t", "forgotten\n");
     for flags in ["--finish", "--finish --force --verify all"] {
         step.refuses(flags, "the source has received records that the copy lacks, in t.");
@@ -37,6 +33,93 @@ fn a_second_finish_compares_the_copy_with_the_source() {
     copy.stop();
     step.refuses("--finish", "it has a different batch at offset 2. A client has kept using the source.");
     assert_eq!(step.on(&step.world.serve(step.place), "consume t -e", ""), "0\n1\nnew\n");
+}
+
+#[test]
+fn a_second_finish_copies_the_offsets_that_groups_have_committed_on_the_source() {
+    for place in ["--data copy", "--bucket s3://events/copy"] {
+        let step = Move::new("--memory", place);
+        step.on_source("produce t", "0\n1\n2\n3\n");
+        for group in ["ahead", "rewound", "still"] {
+            step.on_source(&format!("consume t --count 1 --group {group}"), "");
+        }
+        step.import("--finish");
+        step.on_source("consume t --count 1 --group ahead", "");
+        step.on_source("consume t --count 2 --group new", "");
+        step.on_source("group reset rewound --topic t --to 0", "");
+        let second = step.import("--finish");
+        step.on_source("consume t --count 1 --group ahead", "");
+        let third = step.import("--finish");
+        let copy = step.world.serve(place);
+        let next = |group| step.on(&copy, &format!("consume t --count 1 --group {group}"), "");
+        assert_eq!(["ahead", "new", "rewound", "still"].map(next), ["3\n", "2\n", "0\n", "1\n"]);
+        assert_eq!(second["updated_groups"], json!(["ahead", "new", "rewound"]));
+        assert_eq!(third["updated_groups"], json!(["ahead"]));
+    }
+}
+
+#[test]
+fn a_second_finish_never_moves_a_group_that_has_run_on_the_copy() {
+    let step = Move::new("--memory", "--data copy");
+    step.on_source("produce t", "0\n1\n2\n3\n");
+    step.on_source("consume t --count 1 --group readers", "");
+    let copy = step.finish();
+    step.on(&copy, "consume t --count 1 --group readers", "");
+    copy.stop();
+    assert_eq!(step.import("--finish")["changed_groups"], json!(["readers"]));
+    step.on_source("consume t -e --group readers", "");
+    step.refuses("--finish", r#"differ in the offsets of group "readers""#);
+    assert_eq!(step.import("--finish --force")["advanced_groups"], json!(["readers"]));
+    assert_eq!(step.on(&step.world.serve(step.place), "consume t -e --group readers", ""), "2\n3\n");
+}
+
+#[test]
+fn a_second_finish_names_every_other_change_and_accepts_its_repetition_on_the_copy() {
+    const RIGHTS: &str = "--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+                          --set super.users=User:ANONYMOUS";
+    const CHANGES: [(&str, &str); 9] = [
+        ("topic alter t --partitions 2", r#"the partitions of topic "t""#),
+        ("topic alter t --config retention.ms=-1", r#"retention.ms of topic "t""#),
+        ("topic delete-records t --partition 0 --before 1", r#"the deleted records of topic "t""#),
+        ("acl remove --principal User:former --producer --topic t", "User:former"),
+        ("acl add --principal User:new --producer --topic t", "User:new"),
+        ("quota set --user new producer_byte_rate=1000", "producer_byte_rate of "),
+        ("group config g --set share.auto.offset.reset=earliest", r#"reset of group "g""#),
+        ("cluster config --set log.retention.ms=-1", "log.retention.ms of the cluster"),
+        ("user add alice", ""),
+    ];
+    let step = Move::new(&format!("--memory {RIGHTS}"), "--data copy");
+    step.on_source("produce t", "0\n1\n");
+    step.on_source("acl add --principal User:former --producer --topic t", "");
+    step.import("--finish");
+    for (change, _) in CHANGES {
+        step.on_source(change, "secret\n");
+    }
+    let refusal = step.world.err(&step.line("--finish"), 1);
+    for (change, difference) in CHANGES {
+        assert!(refusal.contains(difference), "{change}: {refusal}");
+    }
+    assert_eq!(step.import("--finish --force")["users_without_password"], json!(["alice"]));
+
+    let copy = step.world.serve(&format!("--data copy {RIGHTS}"));
+    for (change, _) in CHANGES {
+        step.on(&copy, change, "secret\n");
+    }
+    copy.stop();
+    assert_eq!(step.import("--finish")["users_without_password"], json!([]));
+}
+
+#[test]
+fn a_second_finish_notices_created_topics_and_keeps_deleted_ones() {
+    let step = Move::new("--memory", "--data copy");
+    step.on_source("produce t", "0\n");
+    step.import("--finish");
+    step.on_source("topic delete t", "");
+    assert_eq!(step.import("--finish")["only_in_copy"], json!([r#"topic "t""#]));
+    step.on_source("topic create t", "");
+    step.on_source("topic create empty", "");
+    step.refuses("--finish", r#"differ in topic "empty", the id of topic "t""#);
+    assert_eq!(step.on(&step.world.serve(step.place), "consume t -e", ""), "0\n");
 }
 
 #[test]
