@@ -152,7 +152,8 @@ pub struct Properties {
 impl Properties {
     /// A warning for each setting of the bucket that makes it cost more than it needs to.
     pub fn cost_warnings(&self) -> impl Iterator<Item = &'static str> {
-        let versions = "the bucket has versioning enabled, so deleted objects continue to cost money";
+        let versions = "the bucket has versioning enabled, so deleted objects continue to cost money, and deleted \
+            records remain readable in them: turn it off, or expire noncurrent versions";
         let kms = "the bucket uses SSE-KMS without an S3 Bucket Key, so KMS bills every read and write too: \
             enable the Bucket Key";
         self.keeps_versions.then_some(versions).into_iter().chain(self.lacks_bucket_key.then_some(kms))

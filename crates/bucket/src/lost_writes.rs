@@ -7,7 +7,7 @@ use std::io;
 #[error(
     "the WAL has lost acknowledged writes: {key} is missing. It may be a copy of the database, a backup, or \
      a standby that was promoted without the latest commits. Point --wal at the server that has them; if \
-     that is gone, stop all nodes and run `ottla wal recover`"
+     that is gone, stop all nodes and run `ottla wal recover` with their --bucket and --wal"
 )]
 pub struct LostWrites {
     /// A missing object.

@@ -216,6 +216,7 @@ impl Importer {
         self.source.check_cluster().await?;
         self.copy_cluster_configs().await?;
         self.copy_topics().await?;
+        self.note_hidden_topics().await?;
         self.copy_topic_configs().await?;
         self.copy_access().await
     }

@@ -40,7 +40,7 @@ pub enum OpenError {
     #[error(
         "the WAL has lost acknowledged writes, or is a copy: the bucket belongs to a leader that the WAL has \
          no record of ({claim}). Point --wal at the database that the cluster uses; if that is gone, stop \
-         all nodes and run `ottla wal recover`"
+         all nodes and run `ottla wal recover` with their --bucket and --wal"
     )]
     OtherHistory {
         /// The key of that leader's claim.

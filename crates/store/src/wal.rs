@@ -52,7 +52,8 @@ pub fn attach_wal(
         (None, None, _) => return Ok(bucket.clone()),
         (Some(binding), None, _) => {
             return Err(OpenError::Wal(format!(
-                "the newest part of this log is in a WAL: add --wal {}; if that is lost, run `ottla wal recover`",
+                "the newest part of this log is in a WAL: add --wal {}; if that is lost, run `ottla wal \
+                 recover` with this --bucket, and with --wal for a new WAL or with --without-wal",
                 binding.url
             )));
         }
@@ -111,7 +112,7 @@ impl Binding {
         match ask_wal(bucket, wal, || wal.owner(id))? {
             None => Err(OpenError::Wal(format!(
                 "--wal {} is not this bucket's WAL: it does not contain the log {id:016x}, which was created \
-                 in {}; if that is lost, stop all nodes and run `ottla wal recover`",
+                 in {}; if that is lost, stop all nodes and run `ottla wal recover` with this --bucket and --wal",
                 wal.url(),
                 self.url
             ))),

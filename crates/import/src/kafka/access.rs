@@ -4,6 +4,7 @@ use super::Importer;
 use super::source::check;
 use crate::failure::ImportFailure;
 use ottla_admin::{acls, quotas, users};
+use ottla_client::ClientError;
 use ottla_core::acls::CreateAcls;
 use ottla_core::quotas::{AlterQuotas, QuotaChange};
 use ottla_types::acl::{Acl, Permission};
@@ -20,11 +21,8 @@ impl Importer {
     pub(super) async fn copy_access(&mut self) -> Result<(), ImportFailure> {
         self.copy_acls().await?;
         self.copy_quotas().await?;
-        let Some(response) =
-            self.list("the names of users", users::describe_all(), |found| found.error_code).await?
-        else {
-            return Ok(());
-        };
+        let listed = self.list("the names of users", users::describe_all(), |found| found.error_code).await;
+        let Some(response) = self.report.optional("the names of users", listed)? else { return Ok(()) };
         self.note_users_without_password(response.results.iter().map(|user| user.user.to_string()).collect())
             .await
     }
@@ -47,11 +45,8 @@ impl Importer {
     async fn copy_acls(&mut self) -> Result<(), ImportFailure> {
         // A source without an authorizer has no ACLs.
         let code = |code| if ErrorCode(code) == ErrorCode::SECURITY_DISABLED { 0 } else { code };
-        let Some(response) =
-            self.list("the ACLs", acls::describe_all(), |found| code(found.error_code)).await?
-        else {
-            return Ok(());
-        };
+        let listed = self.list("the ACLs", acls::describe_all(), |found| code(found.error_code)).await;
+        let Some(response) = self.report.essential("the ACLs".to_owned(), listed)? else { return Ok(()) };
         let wanted = self.copyable_acls(&response);
         let current: BTreeSet<Acl> = self.target.read(|shard| shard.acls().all().cloned().collect()).await?;
         let removed: Vec<_> = current.difference(&wanted).cloned().collect();
@@ -104,11 +99,8 @@ impl Importer {
     }
 
     async fn copy_quotas(&mut self) -> Result<(), ImportFailure> {
-        let Some(response) =
-            self.list("the quotas", quotas::describe_all(), |found| found.error_code).await?
-        else {
-            return Ok(());
-        };
+        let listed = self.list("the quotas", quotas::describe_all(), |found| found.error_code).await;
+        let Some(response) = self.report.optional("the quotas", listed)? else { return Ok(()) };
         let removals = self.target.read(|shard| {
             let removal = |limits: &quotas::Limits| limits.keys().map(|key| (key.clone(), None)).collect();
             shard.quotas().all().map(|(entity, limits)| (entity.clone(), removal(limits))).collect()
@@ -136,17 +128,15 @@ impl Importer {
         })
     }
 
-    /// The response to a request for a list of the whole cluster; none if the source withholds it.
+    /// The response to a request for a list of the whole cluster.
     async fn list<R: Request + Clone>(
-        &mut self,
+        &self,
         what: &str,
         request: R,
         error_code: impl Fn(&R::Response) -> i16,
-    ) -> Result<Option<R::Response>, ImportFailure> {
-        let response = self.source.call(request).await.and_then(|response| {
-            check(error_code(&response), R::KEY.name(), || what.to_owned())?;
-            Ok(response)
-        });
-        self.report.optional(what, response)
+    ) -> Result<R::Response, ClientError> {
+        let response = self.source.call(request).await?;
+        check(error_code(&response), R::KEY.name(), || what.to_owned())?;
+        Ok(response)
     }
 }

@@ -41,6 +41,8 @@ struct SourceSchemas {
     state: Option<Schemas>,
     /// What the copy lacks, or has in another way.
     warnings: Vec<String>,
+    /// The user may not read the default topic, which may or may not exist.
+    is_denied: bool,
 }
 
 impl SchemaOrigin {
@@ -52,10 +54,7 @@ impl SchemaOrigin {
                     return Ok(SourceSchemas::default());
                 }
                 Err(failure) if failure.code() == Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => {
-                    let warning = format!(
-                        "no schemas are copied, because the user is not allowed to read topic {DEFAULT_TOPIC:?}"
-                    );
-                    return Ok(SourceSchemas { state: None, warnings: vec![warning] });
+                    return Ok(SourceSchemas { is_denied: true, ..SourceSchemas::default() });
                 }
                 contents => contents?,
             },
@@ -63,7 +62,7 @@ impl SchemaOrigin {
             SchemaOrigin::Registry(registry) => rest::read(&**registry).await?,
         };
         let (state, warnings) = contents.into_state();
-        Ok(SourceSchemas { state: Some(state), warnings })
+        Ok(SourceSchemas { state: Some(state), warnings, is_denied: false })
     }
 }
 
@@ -78,8 +77,15 @@ impl Importer {
 
     /// The records that would do so.
     pub(super) async fn schema_changes(&mut self) -> Result<Vec<LogRecord>, ImportFailure> {
-        let SourceSchemas { state, warnings } = self.schemas.read(&self.source.client).await?;
+        let SourceSchemas { state, warnings, is_denied } = self.schemas.read(&self.source.client).await?;
         self.report.schema_warnings = warnings;
+        if is_denied {
+            // An empty registry would give the ids in the copied records to other schemas.
+            let why = format!(
+                "the user may not read topic {DEFAULT_TOPIC:?}; use --registry, or --no-schemas if none are needed"
+            );
+            self.report.miss("the schemas".to_owned(), why);
+        }
         let Some(goal) = state else {
             let has_schemas = self.target.read(|shard| shard.registry().counts().schemas > 0).await?;
             if has_schemas && !matches!(self.schemas, SchemaOrigin::Ignored) {

@@ -9,6 +9,8 @@ use ottla_core::catalog::{CreatePartitions, CreateTopics, NewTopic, TopicError};
 use ottla_types::record::{ImportUpdated, LogStartMoved, TopicDeleted};
 use ottla_types::{Offset, TopicId, TopicPartition};
 use ottla_wire::ErrorCode;
+use ottla_wire::messages::MetadataRequest;
+use ottla_wire::messages::metadata_request::MetadataRequestTopic;
 use std::collections::BTreeMap;
 
 /// Topics that one command creates. A command has a limit on its partitions.
@@ -16,6 +18,9 @@ const TOPICS_AT_ONCE: usize = 100;
 /// How far the leader epoch of a copied topic lies above those of the source. Clients ignore Metadata with a lower
 /// epoch than they have seen, and the source's epochs continue to rise after the import, while its brokers shut down.
 const EPOCH_MARGIN: i32 = 1000;
+
+/// Only an ACL for all topics covers this name.
+const UNUSED_TOPIC: &str = "-._a-topic-that-does-not-exist";
 
 /// A topic of the copy.
 pub(super) struct CopyTopic {
@@ -103,6 +108,24 @@ impl Importer {
         self.move_starts(&mut partitions).await?;
         self.raise_epochs(&partitions).await?;
         Ok(partitions)
+    }
+
+    /// Kafka silently leaves a topic out of the list unless the user may describe it. With a pattern, the user has not
+    /// asked for all topics.
+    pub(super) async fn note_hidden_topics(&mut self) -> Result<(), ImportFailure> {
+        if self.source.pattern().is_some() {
+            return Ok(());
+        }
+        let topics =
+            Some(vec![MetadataRequestTopic { name: Some(UNUSED_TOPIC.into()), ..Default::default() }]);
+        let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
+        let described = self.source.call(request).await?.topics;
+        if described.iter().any(|topic| ErrorCode(topic.error_code) == ErrorCode::TOPIC_AUTHORIZATION_FAILED)
+        {
+            let why = "the user may not describe all topics; --topics '.*' chooses the visible ones";
+            self.report.miss("topics that may be hidden".to_owned(), why);
+        }
+        Ok(())
     }
 
     /// Metadata also leaves out a topic that the user may not see, so only a question by name proves a deletion.

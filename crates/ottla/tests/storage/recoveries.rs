@@ -296,6 +296,18 @@ fn c_47_c_51_a_recovered_wal_fences_clients() {
 }
 
 #[test]
+fn c_47_a_recovery_gives_up_the_wal_only_on_request() {
+    let world = World::new();
+    let stores = "--bucket s3://events/log --wal s3://events/wal";
+    let node = world.serve(stores);
+    world.out(&format!("produce t -b {}", node.address), "acknowledged\n");
+    drop(node);
+    assert!(world.err("wal recover --bucket s3://events/log", 2).contains("--without-wal"));
+    let node = world.serve(stores);
+    assert_eq!(world.out(&format!("consume t -e -b {}", node.address), ""), "acknowledged\n");
+}
+
+#[test]
 fn c_51_the_backup_of_an_older_version_fences_clients() {
     let world = World::new();
     let open = Broker::start(&world, FOLDER).fill();

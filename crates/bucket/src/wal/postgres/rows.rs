@@ -56,7 +56,8 @@ impl Rows {
 
     fn gone(&self) -> io::Error {
         io::Error::other(format!(
-            "{} no longer has the table {} or its function; if the database is lost, run `ottla wal recover`",
+            "{} no longer has the table {} or its function; if the database is lost, stop all nodes and run \
+             `ottla wal recover` with their --bucket and --wal",
             self.url(),
             main_table(self.id)
         ))

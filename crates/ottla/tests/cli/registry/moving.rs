@@ -234,3 +234,21 @@ fn a_registry_may_lack_routes_and_cut_its_list_but_may_not_fail() {
     assert!(working.heads.lock().unwrap().iter().all(|head| head.starts_with("GET ")));
     assert_eq!(source.serve_copy().get("/schemas/ids/9/subjects"), json!(["a", "b"]));
 }
+
+#[test]
+fn a_second_finish_names_the_schemas_that_the_source_has_received_since() {
+    let source = World::new();
+    let flags = format!("--registry {} --finish", source.registry);
+    let register = |subject: &str, name: &str| {
+        source.change(&[(
+            &format!("POST /subjects/{subject}/versions"),
+            json!({"schema": format!("{name:?}")}),
+        )]);
+    };
+    register("early", "long");
+    source.import(&flags);
+    source.import(&flags);
+    register("late", "string");
+    let again = source.try_import(&flags);
+    assert!(again.status == 1 && again.err.contains("the schemas of subject \"late\""), "{again:?}");
+}

@@ -33,17 +33,15 @@ fn refused_extras_are_named_and_the_import_finishes() {
     fill(&step);
     let is_of_cluster = |request: &DescribeConfigsRequest| request.resources[0].resource_type != TOPIC;
     relay.refuse(ErrorCode::INVALID_REQUEST, is_of_cluster);
-    relay.refuse::<DescribeAclsRequest>(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, |_| true);
     relay.refuse::<DescribeClientQuotasRequest>(ErrorCode::UNSUPPORTED_VERSION, |_| true);
     relay.refuse::<DescribeUserScramCredentialsRequest>(ErrorCode::POLICY_VIOLATION, |_| true);
     relay.refuse::<ListTransactionsRequest>(ErrorCode::UNKNOWN_SERVER_ERROR, |_| true);
     relay.refuse::<DescribeLogDirsRequest>(ErrorCode::INVALID_REQUEST, |_| true);
     let text = step.text("--dry-run");
     assert!(text.contains("the source responds to DescribeConfigs with INVALID_REQUEST\n"), "{text}");
-    assert!(text.contains("not copied: the ACLs: the source denies DescribeAcls to this user\n"), "{text}");
+    assert!(text.contains("not copied: the quotas: "), "{text}");
     let report = step.import("--finish");
     let extras = [
-        "the ACLs",
         "the configuration of the cluster",
         "the configurations of brokers",
         "the names of users",
@@ -52,6 +50,34 @@ fn refused_extras_are_named_and_the_import_finishes() {
     ];
     assert_eq!((left_out(&report, false), &report["finished"]), (extras.into(), &json!(true)));
     assert_eq!(step.on(&step.world.serve(step.place), "consume t -e --group readers", ""), "unread\n");
+}
+
+#[test]
+fn refused_acls_need_force() {
+    let (step, relay) = Move::relayed(&format!("--memory {AUTHORIZER}"));
+    relay.refuse::<DescribeAclsRequest>(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, |_| true);
+    step.refuses("--finish", "the copy lacks the ACLs (the source denies DescribeAcls to this user)");
+    assert_eq!(left_out(&step.import("--finish --force"), true), ["the ACLs"]);
+}
+
+#[test]
+fn topics_and_schemas_that_the_user_may_not_see_must_be_left_out_explicitly() {
+    let authorizer = "--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let mut step = Move::new(&format!("--data source {AUTHORIZER}"), "--data copy");
+    fill(&step);
+    step.on_source("produce hidden", "0\n");
+    for resource in ["--topic t", "--group *", "--cluster"] {
+        step.on_source(&format!("acl add --principal User:ANONYMOUS --operation all {resource}"), "");
+    }
+    std::mem::replace(&mut step.source, step.world.serve("--memory")).stop();
+    step.source = step.world.serve(&format!("--data source {authorizer}"));
+    step.refuses("--finish --no-schemas", "the copy lacks topics that may be hidden (");
+    step.refuses("--finish --topics .*", "the copy lacks the schemas (");
+    let report = step.import("--finish --topics .* --no-schemas");
+    assert_eq!(
+        (&report["finished"], report["contents"]["topics"].as_array().unwrap().len()),
+        (&json!(true), 1)
+    );
 }
 
 #[test]
