@@ -1,18 +1,13 @@
 //! Reads what is left of adopted parts. Where an index is damaged, the records in its segment take its place.
 
 use crate::SalvageError;
-use crate::batch::read;
+use crate::batch::{marker_bytes, read};
 use crate::lost_offsets::OffsetRange;
-use bytes::Bytes;
-use ottla_core::catalog::LEADER_EPOCH;
 use ottla_disk_format::record::decode;
 use ottla_store::RunError;
 use ottla_store::inspect::Folder;
-use ottla_types::record::{
-    BatchPlace, LogRecord, Marker, PartitionRecord, RunPart, StoredBatch, TransactionRecord,
-};
+use ottla_types::record::{BatchPlace, LogRecord, PartitionRecord, RunPart, StoredBatch, TransactionRecord};
 use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
-use ottla_wire::batch::{EndMarker, control_batch, patch_leader_epoch};
 use std::collections::BTreeMap;
 
 type Recorded = BTreeMap<TopicPartition, Vec<StoredBatch>>;
@@ -132,13 +127,4 @@ fn search(folder: &Folder, segment: u64) -> Result<Recorded, SalvageError> {
         }
     }
     Ok(recorded)
-}
-
-fn marker_bytes(marker: &Marker, offset: Offset) -> Option<Bytes> {
-    let &Marker { commit, producer_id, producer_epoch, coordinator_epoch, at } = marker;
-    let end =
-        EndMarker { commit, producer_id: producer_id.0, producer_epoch: producer_epoch.0, coordinator_epoch };
-    let mut batch = control_batch(&end, offset.0, at.0).ok()?.to_vec();
-    patch_leader_epoch(&mut batch, LEADER_EPOCH);
-    Some(batch.into())
 }

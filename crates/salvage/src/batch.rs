@@ -1,10 +1,12 @@
 //! Record batches of the log, compared with what the log's own records say of them.
 
 use bytes::Bytes;
+use ottla_core::catalog::LEADER_EPOCH;
 use ottla_store::OpenError;
 use ottla_store::inspect::Folder;
-use ottla_types::record::{BatchAppended, BatchPlace, StoredBatch};
-use ottla_wire::batch::{Batch, BatchHeader};
+use ottla_types::Offset;
+use ottla_types::record::{BatchAppended, BatchPlace, Marker, StoredBatch};
+use ottla_wire::batch::{Batch, BatchHeader, EndMarker, control_batch, patch_leader_epoch};
 
 /// Checks the checksum of a batch, and compares its header with the record that appended it.
 pub(crate) fn check_batch(record: &BatchAppended, bytes: &Bytes) -> Result<(), String> {
@@ -50,4 +52,14 @@ pub(crate) fn read(folder: &Folder, stored: &StoredBatch) -> Result<Result<Optio
     let header = batch.header();
     let fits = header.base_offset == stored.base_offset.0 && header.last_offset() == stored.last_offset.0;
     Ok(if fits && batch.check_crc().is_ok() { Ok(Some(batch)) } else { Err(()) })
+}
+
+/// The batch that consumers get for a marker.
+pub(crate) fn marker_bytes(marker: &Marker, offset: Offset) -> Option<Bytes> {
+    let &Marker { commit, producer_id, producer_epoch, coordinator_epoch, at } = marker;
+    let end =
+        EndMarker { commit, producer_id: producer_id.0, producer_epoch: producer_epoch.0, coordinator_epoch };
+    let mut batch = control_batch(&end, offset.0, at.0).ok()?.to_vec();
+    patch_leader_epoch(&mut batch, LEADER_EPOCH);
+    Some(batch.into())
 }

@@ -16,9 +16,11 @@ mod error;
 mod location;
 mod lost_offsets;
 mod new_folder;
+mod parts;
 mod remaining;
 mod runs;
 mod topic_names;
+mod undecided;
 mod verify;
 
 pub use adopted::{AdoptedBatch, AdoptedSegment, adopted_segments};

@@ -186,6 +186,11 @@ impl LostOffsets {
         self.next.get(&at).copied()
     }
 
+    /// The offsets of a partition that are lost so far.
+    pub(crate) fn of(&self, at: TopicPartition) -> &[OffsetRange] {
+        self.lost.get(&at).map_or(&[], Vec::as_slice)
+    }
+
     /// Adds lost offsets that a damaged entry mentions.
     pub(crate) fn add(&mut self, at: TopicPartition, range: OffsetRange) {
         self.lost.entry(at).or_default().push(range);

@@ -5,8 +5,8 @@
 //! positions.
 
 use crate::SalvageError;
-use crate::adopted_parts::AdoptedSalvage;
 use crate::batch::read;
+use crate::parts::PartSalvage;
 use crate::remaining::Remaining;
 use ottla_store::inspect::Folder;
 use ottla_store::{Callbacks, DiskMedium, Log, LogFailure, Medium, Options, PartEnd, RunError, mark_as_copy};
@@ -52,7 +52,12 @@ pub fn write_folder(folder: &Folder, remaining: &Remaining, to: &Path) -> Result
             .copy_run(run, medium.as_ref())
             .map_err(|source| SalvageError::Copy { file: Folder::run_name(run), source })?;
     }
-    let mut writer = Writer { folder, adopted: AdoptedSalvage::new(folder), log: open()?.log, unflushed: 0 };
+    let mut writer = Writer {
+        folder,
+        salvage: PartSalvage::new(folder, &remaining.undecided),
+        log: open()?.log,
+        unflushed: 0,
+    };
     let positions = writer.batches(remaining)?;
     let parts = writer.parts(remaining)?;
     let rows = remaining.shard.snapshot();
@@ -110,7 +115,7 @@ type RewrittenParts = BTreeMap<(TopicPartition, Offset), Option<RunPart>>;
 
 struct Writer<'f> {
     folder: &'f Folder,
-    adopted: AdoptedSalvage<'f>,
+    salvage: PartSalvage<'f>,
     log: Log,
     unflushed: u64,
 }
@@ -159,7 +164,7 @@ impl Writer<'_> {
             };
             for parts in parts.split_inclusive(fills_run) {
                 number += 1;
-                self.run(number, parts, &mut rewritten)?;
+                self.run(remaining, number, parts, &mut rewritten)?;
             }
         }
         Ok(rewritten)
@@ -167,6 +172,7 @@ impl Writer<'_> {
 
     fn run(
         &mut self,
+        remaining: &Remaining,
         number: u64,
         parts: &[(TopicPartition, RunPart)],
         rewritten: &mut RewrittenParts,
@@ -174,13 +180,13 @@ impl Writer<'_> {
         let failed = |error: RunError| SalvageError::Write(error.into());
         let mut run = self.log.runs().writer(number).map_err(failed)?;
         for &(at, part) in parts {
+            let Some(partition) = remaining.shard.partitions().stored(at) else { continue };
             run.begin_part(at, part.base_offset).map_err(failed)?;
-            if part.adopted().is_some() {
-                self.adopted.salvage(at, &part, &mut |batch| run.push(batch, part.appended))?;
-            } else {
-                self.folder
-                    .salvage_part(&part, &mut |batch| run.push(&batch.bytes, part.appended))
-                    .map_err(failed)?;
+            let lost =
+                self.salvage.salvage(at, partition, &part, &mut |batch| run.push(batch, part.appended))?;
+            // A failing disk can return less than it did for the report.
+            if !lost.into_iter().all(|range| remaining.reports(at, range)) {
+                return Err(SalvageError::Changed);
             }
             let RunPart { last_offset, clean, horizon, .. } = part;
             let now = run.end_part(PartEnd { last_offset, clean, horizon }).map_err(failed)?;

@@ -1,10 +1,11 @@
 //! Replays a damaged log: the state that its intact entries make, the batches that can be read, and the offsets that
 //! are lost.
 
-use crate::adopted_parts::AdoptedSalvage;
 use crate::batch::{check_batch, read};
 use crate::lost_offsets::{LostOffsets, OffsetRange};
+use crate::parts::PartSalvage;
 use crate::topic_names::TopicNames;
+use crate::undecided::{Suspects, Undecided, is_consistent};
 use crate::{Damage, SalvageError};
 use bytes::Bytes;
 use ottla_core::{RecordPosition, Shard};
@@ -12,7 +13,7 @@ use ottla_disk_format::record::{DecodedRecord, decode, kind_name};
 use ottla_disk_format::run::RunRow;
 use ottla_store::inspect::{Folder, SalvageItem};
 use ottla_store::{EntryRange, ReplayItem};
-use ottla_types::record::{BatchAppended, LogRecord, PartitionRecord, TransactionRecord};
+use ottla_types::record::{BatchAppended, LogRecord, PartitionRecord, RunPart, TransactionRecord};
 use ottla_types::{LogPosition, Offset, TopicPartition};
 use ottla_wire::batch::BatchHeader;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,10 +39,11 @@ pub struct Remaining {
     /// The offset that the next record of each partition takes. As far as the readable data shows, it was never
     /// assigned.
     pub(crate) ends: BTreeMap<TopicPartition, i64>,
-    /// Batches that the state refers to and that cannot be read, by partition and offset.
+    /// Batches of the tail that cannot be read or have an unknown outcome, by partition and offset.
     pub(crate) unreadable: BTreeSet<(TopicPartition, Offset)>,
-    /// Parts that cannot be copied with their run because they are damaged or adopted, by partition and first offset.
+    /// Parts that cannot be copied with their run, by partition and first offset.
     pub(crate) bad_parts: BTreeSet<(TopicPartition, Offset)>,
+    pub(crate) undecided: Undecided,
 }
 
 /// An open transaction that no transactional id will end. Readers with read_committed cannot read past it.
@@ -62,8 +64,9 @@ impl Remaining {
     /// The medium fails.
     pub fn of(folder: &Folder) -> Result<Remaining, SalvageError> {
         let mut recovery = Recovery::of(folder)?;
-        let unreadable = recovery.unreadable()?;
-        let bad_parts = recovery.bad_parts()?;
+        let undecided = std::mem::take(&mut recovery.suspects).into_undecided(&recovery.lost_offsets);
+        let unreadable = recovery.unreadable(&undecided)?;
+        let bad_parts = recovery.bad_parts(&undecided)?;
         let Recovery { shard, names, mut lost_offsets, dropped, rescued, damaged_ranges, unread, .. } =
             recovery;
         let ends = lost_offsets.next_offsets();
@@ -77,6 +80,7 @@ impl Remaining {
             rescued,
             unreadable,
             bad_parts,
+            undecided,
             damaged_ranges,
             unread,
         })
@@ -85,6 +89,13 @@ impl Remaining {
     /// True if anything is lost or damaged.
     pub fn is_damaged(&self) -> bool {
         self.damaged_ranges > 0 || !self.lost.is_empty() || !self.unread.is_empty()
+    }
+
+    /// Whether these offsets are reported as lost, as far as they are not before the start of their partition.
+    pub(crate) fn reports(&self, at: TopicPartition, (from, to): OffsetRange) -> bool {
+        let from =
+            from.max(self.shard.partitions().stored(at).map_or(0, |partition| partition.log_start().0));
+        from > to || self.lost.get(&at).into_iter().flatten().any(|lost| lost.0 <= from && to <= lost.1)
     }
 
     /// True if the state has this partition; lost offsets may be of topics whose creation is lost too.
@@ -118,6 +129,7 @@ struct Recovery<'f> {
     shard: Shard,
     names: TopicNames,
     lost_offsets: LostOffsets,
+    suspects: Suspects,
     dropped: BTreeMap<&'static str, u64>,
     rescued: u64,
     damaged_ranges: u64,
@@ -136,6 +148,7 @@ impl<'f> Recovery<'f> {
             shard: Shard::new(Default::default()),
             names: TopicNames::default(),
             lost_offsets: LostOffsets::default(),
+            suspects: Suspects::default(),
             dropped: BTreeMap::new(),
             rescued: 0,
             damaged_ranges: 0,
@@ -164,6 +177,7 @@ impl<'f> Recovery<'f> {
                 for (position, entry) in self.folder.fragments(from, to)? {
                     self.recover_entry(position, entry);
                 }
+                self.suspects.note_damage(&self.shard, &self.lost_offsets);
             }
         }
         Ok(())
@@ -172,15 +186,23 @@ impl<'f> Recovery<'f> {
     fn apply(&mut self, at: EntryRange, record: &LogRecord) {
         self.names.learn(record);
         self.lost_offsets.apply(record);
+        self.suspects.apply(record);
         let payload = at.payload.unwrap_or(at.position);
         self.shard.apply(RecordPosition { position: at.position, payload }, record);
     }
 
     /// Applies an entry of a damaged group if it is a batch with a valid checksum that begins at the next offset of its
-    /// partition.
+    /// partition, or the consistent end of a transaction.
     fn recover_entry(&mut self, position: u64, entry: Vec<u8>) {
         let entry = Bytes::from(entry);
         let decoded = decode(&entry).ok();
+        let end = LogPosition(position + 4 + entry.len() as u64);
+        if let Some(DecodedRecord { record, .. }) = &decoded
+            && let LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) = record
+            && is_consistent(ended, &self.shard, &self.lost_offsets)
+        {
+            return self.apply(EntryRange { position: LogPosition(position), payload: None, end }, record);
+        }
         let batch = match &decoded {
             Some(DecodedRecord {
                 record: LogRecord::Partitions(PartitionRecord::BatchAppended(batch)),
@@ -207,7 +229,7 @@ impl<'f> Recovery<'f> {
         let at = EntryRange {
             position: LogPosition(position),
             payload: Some(LogPosition(position + 4 + payload as u64)),
-            end: LogPosition(position + 4 + entry.len() as u64),
+            end,
         };
         let record = LogRecord::Partitions(PartitionRecord::BatchAppended(batch.clone()));
         self.apply(at, &record);
@@ -241,12 +263,19 @@ impl<'f> Recovery<'f> {
         }
     }
 
-    /// Reads every batch that the state refers to; returns those that cannot be read.
-    fn unreadable(&mut self) -> Result<BTreeSet<(TopicPartition, Offset)>, SalvageError> {
+    /// Reads every batch that the state refers to; returns those that cannot be read or are undecided.
+    fn unreadable(
+        &mut self,
+        undecided: &Undecided,
+    ) -> Result<BTreeSet<(TopicPartition, Offset)>, SalvageError> {
         let mut found = BTreeSet::new();
         for (at, partition) in self.shard.partitions().iter() {
             for batch in partition.tail() {
-                if read(self.folder, &batch)?.is_err() {
+                let is_lost = match read(self.folder, &batch)? {
+                    Ok(found) => found.is_some_and(|found| undecided.has_batch(at, found.header())),
+                    Err(_) => true,
+                };
+                if is_lost {
                     found.insert((at, batch.base_offset));
                     self.lost_offsets.add(at, (batch.base_offset.0, batch.last_offset.0));
                 }
@@ -255,35 +284,35 @@ impl<'f> Recovery<'f> {
         Ok(found)
     }
 
-    /// Reads every part that the state refers to; returns those that are damaged or adopted.
-    fn bad_parts(&mut self) -> Result<BTreeSet<(TopicPartition, Offset)>, SalvageError> {
+    /// Reads every part that the state refers to; returns those that are damaged or adopted, or have undecided batches.
+    fn bad_parts(
+        &mut self,
+        undecided: &Undecided,
+    ) -> Result<BTreeSet<(TopicPartition, Offset)>, SalvageError> {
         let runs = self.folder.runs();
         let tables = runs.list().into_iter().map(|run| (run, runs.parts(run).is_ok()));
         let tables: BTreeMap<u64, bool> = tables.collect();
-        let mut adopted = AdoptedSalvage::new(self.folder);
+        let is_intact = |at, part: &RunPart| -> Result<bool, SalvageError> {
+            let name = Folder::run_name(part.run);
+            let faults = runs.verify(RunRow { partition: at, part: *part }).faults;
+            let faults = faults.into_iter().map(|error| Damage::of_run(&name, error));
+            Ok(faults.collect::<Result<Vec<_>, _>>()?.is_empty() && tables.get(&part.run) == Some(&true))
+        };
+        let mut salvage = PartSalvage::new(self.folder, undecided);
         let mut found = BTreeSet::new();
         for (at, partition) in self.shard.partitions().iter() {
             for part in partition.parts() {
-                if part.adopted().is_some() {
+                if part.adopted().is_some()
+                    || undecided.overlaps(at, part.base_offset, part.last_offset)
+                    || !is_intact(at, part)?
+                {
                     found.insert((at, part.base_offset));
-                    let lost = adopted.salvage(at, part, &mut |_| Ok(()))?;
+                    let lost = salvage.salvage(at, partition, part, &mut |_| Ok(()))?;
                     lost.into_iter().for_each(|range| self.lost_offsets.add(at, range));
-                    continue;
                 }
-                let report = runs.verify(RunRow { partition: at, part: *part });
-                let name = Folder::run_name(part.run);
-                let faults = report.faults.into_iter().map(|error| Damage::of_run(&name, error));
-                let faults: Vec<_> = faults.collect::<Result<_, _>>()?;
-                if faults.is_empty() && tables.get(&part.run) == Some(&true) {
-                    continue;
-                }
-                found.insert((at, part.base_offset));
-                let lost = self.folder.salvage_part(part, &mut |_| Ok(()));
-                let lost = lost.map_err(SalvageError::Run)?;
-                lost.into_iter().for_each(|(from, to)| self.lost_offsets.add(at, (from.0, to.0)));
             }
         }
-        self.unread.extend(adopted.damage.into_values());
+        self.unread.extend(salvage.adopted.damage.into_values());
         Ok(found)
     }
 }

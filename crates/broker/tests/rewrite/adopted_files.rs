@@ -4,6 +4,8 @@ use crate::rewrite::world::{SEGMENT, World, at, poll};
 use ottla_salvage::{Folder, Remaining, verify, write_folder};
 use ottla_store::testing::{Fault, FaultMedium};
 use ottla_store::{Medium, back_up};
+use ottla_wire::batch::BatchHeader;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const INDEX: &str = "index-000000000003";
@@ -150,6 +152,113 @@ fn a_salvage_finds_the_batches_of_a_damaged_or_missing_index_in_its_segment() {
         assert_eq!(damaged_files(&world), [INDEX]);
         let (copy, lost) = salvage(&world);
         assert_eq!((copy.batches(at(1)), lost), (expected, vec![]));
+    }
+}
+
+/// The offsets of topic 1 that a consumer with read_committed delivers.
+fn committed(world: &World) -> Vec<i64> {
+    let partition = world.driven.shard().partitions().get(at(1)).unwrap();
+    let mut aborted = partition.aborted_between(partition.log_start(), partition.next_offset());
+    let mut discarding = BTreeSet::new();
+    let mut offsets = Vec::new();
+    for batch in world.batches(at(1)) {
+        let header = BatchHeader::parse(&batch).unwrap();
+        let begun = aborted.extract_if(.., |one| one.first_offset.0 <= header.base_offset);
+        discarding.extend(begun.map(|one| one.producer_id.0));
+        // The type of a marker is the last byte of its key, and 0 means abort.
+        if header.is_control() && batch[69] == 0 {
+            discarding.remove(&header.producer_id);
+        } else if !header.is_control() && !discarding.contains(&header.producer_id) {
+            offsets.push(header.base_offset);
+        }
+    }
+    offsets
+}
+
+/// Asserts that a salvage serves exactly the committed records that it does not report as lost.
+fn assert_exact(world: &World, mut expected: Vec<i64>, what: &str) -> usize {
+    let (copy, lost) = salvage(world);
+    expected.retain(|offset| lost.iter().all(|(from, to)| offset < from || offset > to));
+    assert_eq!(committed(&copy), expected, "{what}: lost {lost:?}");
+    lost.len()
+}
+
+/// Writes transactions into topic 1, and aborts every third. Topic 2 fills the segments.
+fn with_aborts(configs: &[(&str, &str)]) -> World {
+    let mut world = World::new(configs);
+    (1..=2).for_each(|topic| world.create(topic, &[]));
+    let mut owner = world.init();
+    for round in 0..30 {
+        world.produce_in(1, 1500, owner, 0);
+        // The marker follows a batch of topic 2 in its group.
+        let mut offer = world.offer(2, 7500, None);
+        assert!(poll(&mut offer).is_none());
+        owner = world.end(owner, round % 3 > 0);
+    }
+    // Moves the last transaction out of the tail.
+    (0..40).for_each(|_| _ = world.produce(2, 7500).unwrap());
+    world.run(5);
+    world
+}
+
+#[test]
+fn read_committed_stays_exact_when_an_index_takes_abort_markers_with_it() {
+    let mut original = with_aborts(&[("ottla.adopt.min.batch.bytes", "0")]);
+    original.delete(2);
+    original.run(60);
+    let mut losses = 0;
+    for (index, _) in original.files("index-") {
+        let world = start_on(original.medium.fork(1));
+        world.medium.damage(&index, 20, b"xx");
+        losses += assert_exact(&world, committed(&original), &index);
+    }
+    assert!(losses > 0);
+}
+
+#[test]
+fn read_committed_stays_exact_when_a_run_loses_an_abort_marker() {
+    let original = with_aborts(&[("ottla.adopt.min.batch.bytes", "1000000")]);
+    let marker = original.batches(at(1)).swap_remove(7);
+    let expected = committed(&original);
+    assert_eq!((expected.len(), marker[69]), (20, 0));
+    for (run, _) in original.files("run-") {
+        let contents = original.medium.contents(&run);
+        if let Some(position) = contents.windows(marker.len()).position(|bytes| bytes == marker) {
+            original.medium.damage(&run, position + 40, b"xx");
+        }
+    }
+    assert_eq!(assert_exact(&original, expected, "a run"), 1);
+}
+
+#[test]
+fn read_committed_stays_exact_when_the_log_loses_the_end_of_a_transaction() {
+    let mut original = World::new(&[]);
+    original.create(1, &[]);
+    let mut owner = original.init();
+    let mut ends = Vec::new();
+    for commit in [true, false, true, true] {
+        original.produce_in(1, 100, owner, 0);
+        ends.push(original.driven.ends().0.0 as usize);
+        owner = original.end(owner, commit);
+    }
+    // A damaged header leaves the entries of a group readable, and the rest of the group destroys them.
+    for (length, loses) in [(2, false), (2000, true)] {
+        for end in &ends[..3] {
+            let world = start_on(original.medium.fork(1));
+            world.medium.damage(&Folder::segment_name(0), *end + 4, &vec![0xa5; length]);
+            let (copy, lost) = salvage(&world);
+            let batches = copy.batches(at(1)).into_iter().map(|batch| BatchHeader::parse(&batch).unwrap());
+            let partition = copy.driven.shard().partitions().get(at(1)).unwrap();
+            let aborted = partition.aborted_between(partition.log_start(), partition.next_offset());
+            let is_aborted = |offset| {
+                aborted.iter().any(|one| (one.first_offset.0..one.marker_offset.0).contains(&offset))
+            };
+            let served: Vec<_> =
+                batches.map(|header| header.base_offset).filter(|offset| !is_aborted(*offset)).collect();
+            let mut expected = vec![0, 4, 6];
+            expected.retain(|offset| lost.iter().all(|(from, to)| offset < from || offset > to));
+            assert_eq!((served, !lost.is_empty()), (expected, loses), "{length} bytes at {end}: {lost:?}");
+        }
     }
 }
 
