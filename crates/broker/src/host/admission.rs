@@ -83,6 +83,9 @@ impl Machine {
             if let Some((bytes, took)) = self.rewriter.installed(now, &self.shard, job) {
                 self.throttle.managed(bytes, took);
             }
+            if std::mem::take(&mut self.rewriter.has_deleted) {
+                self.erasure.note_compaction(&self.log);
+            }
         }
         let (free_bytes, is_scarce) = self.space.for_runs(now);
         let conditions = Conditions {

@@ -77,7 +77,7 @@ pub(super) struct Erasure {
     freed_below: LogPosition,
     /// Maps a run to an upper bound on the original log positions of its batches and those of all lower-numbered runs.
     run_positions: BTreeMap<u64, LogPosition>,
-    /// A client or retention has deleted something since the start.
+    /// A client, a tombstone or retention has deleted something since the start.
     has_deleted: bool,
     not_before: Millis,
 }
@@ -120,6 +120,14 @@ impl Erasure {
         self.has_deleted = true;
         self.deleted = self.deleted.max(Some(if deletion.touches_tail { log.end() } else { originals }));
         self.deleted = self.deleted.max(deletion.last_in_log);
+    }
+
+    /// Takes note that compaction has applied tombstones. Older values of their keys may be anywhere in the log.
+    pub(super) fn note_compaction(&mut self, log: &Log) {
+        if self.delay.is_some() {
+            self.has_deleted = true;
+            self.deleted = Some(log.end());
+        }
     }
 
     fn note_run(&mut self, log: &Log, run: u64) {

@@ -55,6 +55,8 @@ pub(super) struct Rewriter {
     jobs: BTreeMap<JobId, RunningJob>,
     /// The ranges that partitions have accepted since [`Rewriter::installs`] was last called.
     accepted: usize,
+    /// A compaction has applied tombstones, and no erasure pass has been requested for that yet.
+    pub(super) has_deleted: bool,
     /// The most threads that share a job.
     max_shares: usize,
     runs: Runs,
@@ -97,6 +99,7 @@ impl Rewriter {
             planner: Planner::new(now, shard, storage, replayed),
             jobs: BTreeMap::new(),
             accepted: 0,
+            has_deleted: false,
             max_shares: shard.catalog().settings().threads().rewrite,
             reader: log.reader(),
             object_sweep: ObjectSweep::new(shard),

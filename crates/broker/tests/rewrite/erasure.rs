@@ -205,3 +205,18 @@ fn without_a_deletion_or_with_the_setting_off_nothing_is_rewritten() {
         assert_eq!((world.files("run-").len(), values_in_files(&world, GONE)), (0, vec![100]));
     }
 }
+
+#[test]
+fn a_value_leaves_once_compaction_has_applied_its_tombstone() {
+    for bytes in [100, LARGE] {
+        let mut world = World::new(&[]);
+        world.create(GONE, &[("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1000")]);
+        world.put(GONE, 1, Some(bytes), None);
+        world.put(GONE, 2, Some(200), None);
+        world.run(A_MINUTE);
+        world.put(GONE, 1, None, None);
+        assert!(values_in_files(&world, GONE).contains(&bytes));
+        world.run(2 * A_MINUTE);
+        assert_eq!(values_in_files(&world, GONE), [200], "{:?}", world.files(""));
+    }
+}

@@ -13,6 +13,8 @@ pub struct PassState {
     pub collected: Offset,
     /// The keys of the next batch did not fit.
     pub is_full: bool,
+    /// The collected keys include that of a tombstone.
+    pub has_tombstones: bool,
     /// Whether a range has been cleaned, so that the next one does not begin the partition.
     pub has_cleaned: bool,
     /// The producers that have a surviving batch in a cleaned range, and their marker in a later one.
@@ -28,6 +30,7 @@ impl PassState {
             keys: Keys::within(key_bytes),
             collected: dirty.plus(-1),
             is_full: false,
+            has_tombstones: false,
             has_cleaned: false,
             open_transactions: BTreeSet::new(),
             secret: None,

@@ -61,7 +61,7 @@ pub(super) struct ErasureLane {
 }
 
 impl ErasureLane {
-    /// Notes that a client has deleted a topic, or records of it.
+    /// Notes that a client has deleted a topic or records of it, or that compaction has applied its tombstones.
     pub(super) fn note_deletion(&mut self, shard: &Shard, topic: TopicId) {
         if shard.catalog().settings().erase_delay.is_some() {
             self.newly_deleted.insert(topic);

@@ -5,7 +5,7 @@ use super::limits::Limits;
 use crate::compaction::{Compactable, PassState};
 use crate::partitions::{Install, MergeRange, TailRange};
 use ottla_types::record::{RunPart, StoredBatch};
-use ottla_types::{LogPosition, Millis, TopicPartition};
+use ottla_types::{LogPosition, Millis, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -229,6 +229,8 @@ pub struct JobReport {
     pub damaged: BTreeSet<PartPlace>,
     /// Partitions that no further attempt could compact.
     pub uncleanable: BTreeSet<TopicPartition>,
+    /// The topics from which it has removed tombstones, or records that a tombstone may have deleted.
+    pub deleted_from: BTreeSet<TopicId>,
     /// See [`Task::FindDeadParts`].
     pub dead: Vec<DeadRanges>,
     /// See [`Task::Sweep`]; none if the sweep has to wait, for example for a backup.

@@ -270,6 +270,9 @@ impl Planner {
             for place in &report.damaged {
                 self.runs.quarantine(*place);
             }
+            for topic in &report.deleted_from {
+                self.lanes.erasure.note_deletion(shard, *topic);
+            }
             for dead in report.dead.drain(..) {
                 holes::punch(shard, &mut self.runs, dead, &mut actions);
             }

@@ -80,6 +80,9 @@ pub(crate) struct JobOutcome {
     /// [`RunSize::parts`] of each run. A replica of an older version leaves it empty.
     #[prost(btree_map = "uint64, uint64", tag = "7")]
     part_counts: BTreeMap<u64, u64>,
+    /// [`JobReport::deleted_from`].
+    #[prost(bytes = "vec", repeated, tag = "8")]
+    deleted_from: Vec<Vec<u8>>,
 }
 
 fn encode(record: impl Into<LogRecord>) -> Vec<u8> {
@@ -250,7 +253,17 @@ impl JobOutcome {
             report.uncleanable.iter().map(|at| (at.topic.0.to_vec(), at.partition)).unzip();
         let ends = report.runs.iter().map(|(run, size)| (*run, size.end)).collect();
         let part_counts = report.runs.iter().map(|(run, size)| (*run, size.parts)).collect();
-        JobOutcome { installs, replaced_bytes, ends, bytes, aside_topics, aside_partitions, part_counts }
+        let deleted_from = report.deleted_from.iter().map(|topic| topic.0.to_vec()).collect();
+        JobOutcome {
+            installs,
+            replaced_bytes,
+            ends,
+            bytes,
+            aside_topics,
+            aside_partitions,
+            part_counts,
+            deleted_from,
+        }
     }
 
     /// None if the message is malformed.
@@ -274,7 +287,9 @@ impl JobOutcome {
         }
         let size = |(run, end)| (run, RunSize { end, parts: part_counts.get(&run).copied().unwrap_or(0) });
         let uncleanable = self.aside_topics.into_iter().zip(self.aside_partitions).map(partition);
+        let deleted_from = self.deleted_from.into_iter().map(|topic| topic.try_into().ok().map(TopicId));
         let report = JobReport {
+            deleted_from: deleted_from.collect::<Option<_>>()?,
             runs: self.ends.into_iter().map(size).collect(),
             uncleanable: uncleanable.collect::<Option<_>>()?,
             ..JobReport::default()

@@ -115,6 +115,13 @@ fn report_fault(range: &Compactable, fault: Fault, output: &mut Output) -> Resul
     Ok(())
 }
 
+/// What a pass has removed from a range.
+#[derive(Default)]
+struct Removed {
+    records: bool,
+    tombstones: bool,
+}
+
 /// Works on one range of a pass.
 struct Cleaner<'a> {
     range: &'a Compactable,
@@ -139,7 +146,9 @@ impl Cleaner<'_> {
             let facts = facts(batch)?;
             if pass.counts(&facts) {
                 for record in batch.records(MOST_RECORDS)?.iter() {
-                    if !pass.note(&self.record(&facts, &record?)) {
+                    let record = self.record(&facts, &record?);
+                    state.has_tombstones |= record.tombstone;
+                    if !pass.note(&record) {
                         state.is_full = true;
                         return if has_keys {
                             Ok(false)
@@ -177,12 +186,13 @@ impl Cleaner<'_> {
             .with_open_transactions(std::mem::take(&mut state.open_transactions))
             .keeping_aborts_before(kept_aborts);
         let mut open = output.begin(range.class, PartCutter::new(range.cut.bytes, range.cut.span))?;
+        let mut removed = Removed::default();
         let written = job.read_parts(parts, |batch, part| {
             let facts = facts(batch)?;
             let is_collected = facts.last_offset <= collected;
             output.set_clean(&mut open, &mut install, is_collected, Millis::NONE)?;
             let kept = match is_collected {
-                true => self.kept(&mut pass, batch, &facts)?,
+                true => self.kept(&mut pass, batch, &facts, &mut removed)?,
                 // There was no memory for its keys: the batch waits for the next pass.
                 false => Some((batch.bytes().clone(), Millis::NONE)),
             };
@@ -203,6 +213,9 @@ impl Cleaner<'_> {
         written?;
         state.open_transactions = pass.into_open_transactions();
         state.has_cleaned = true;
+        if removed.tombstones || (removed.records && state.has_tombstones) {
+            output.report().deleted_from.insert(range.partition.topic);
+        }
         output.installs(install);
         Ok(())
     }
@@ -213,10 +226,16 @@ impl Cleaner<'_> {
         pass: &mut Pass<'_>,
         batch: &Batch,
         facts: &BatchFacts,
+        removed: &mut Removed,
     ) -> Result<Option<(Bytes, Millis)>, Fault> {
         pass.begin(facts);
-        let selection =
-            batch.select(MOST_RECORDS, |record| pass.stays(facts, &self.record(facts, record)))?;
+        let selection = batch.select(MOST_RECORDS, |record| {
+            let record = self.record(facts, record);
+            let stays = pass.stays(facts, &record);
+            removed.records |= !stays;
+            removed.tombstones |= !stays && record.tombstone;
+            stays
+        })?;
         let left = RemainingBatch {
             records: selection.kept(),
             tombstones: selection.tombstones(),

@@ -22,7 +22,7 @@ pub(in crate::host) struct JobResult {
 impl JobResult {
     /// Adds what the next share of the job has written.
     pub(super) fn add(&mut self, share: JobResult) {
-        let JobReport { runs, surveyed, installed: _, damaged, uncleanable, dead, swept, pass } =
+        let JobReport { runs, surveyed, installed: _, damaged, uncleanable, deleted_from, dead, swept, pass } =
             share.report;
         self.installs.extend(share.installs);
         self.bytes += share.bytes;
@@ -30,6 +30,7 @@ impl JobResult {
         self.report.surveyed.extend(surveyed);
         self.report.damaged.extend(damaged);
         self.report.uncleanable.extend(uncleanable);
+        self.report.deleted_from.extend(deleted_from);
         self.report.dead.extend(dead);
         self.report.swept = swept;
         self.report.pass = pass;

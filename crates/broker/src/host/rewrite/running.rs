@@ -168,6 +168,7 @@ impl Rewriter {
         let bytes = installation.written_bytes;
         let duration = now.since(job.since);
         let report = std::mem::take(&mut installation.report);
+        self.has_deleted |= !report.deleted_from.is_empty();
         tracing::debug!(id = id.0, ?kind, bytes, ms = duration.0, "job finished");
         self.metrics_of(kind).jobs.add(1);
         self.finish(now, shard, id, Ok(report));
