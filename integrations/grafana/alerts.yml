@@ -181,6 +181,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Clients have reached a limit: {{ $labels.limit }}."
+      # Finished transactions give way at 75%, so they don't trigger this.
+      - alert: OttlaStateAlmostFull
+        expr: sum without (of) (ottla_state_bytes) > 0.8 * ottla_state_limit_bytes
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The stored state is near its limit. Delete unused topics or groups, or raise ottla.memory.limit.bytes."
+      - alert: OttlaStateRejected
+        expr: increase(ottla_state_refusals_total[10m]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "New topics, groups or transactional ids are rejected for lack of memory. The leader's log names the cause."
       - alert: OttlaSeriesLeftOut
         expr: ottla_series_left_out > 0
         for: 1m

@@ -13,17 +13,21 @@
 //!
 //! The lists of parts and aborted transactions grow with the data, and nothing refuses that. They count towards the
 //! limit, but what they add beyond it raises the ceiling, so they never use up that quarter.
+//!
+//! What finished transactions have left behind is evicted from three quarters of the limit on, and a request for new
+//! state may already count on that room. Abandoned groups cannot be evicted, because their offsets may be needed again.
+//! Instead, an application that generates group ids is refused before the others are.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
-/// The sentence of each refusal for lack of memory.
+/// The sentence of a refusal for lack of memory.
 pub(crate) const NO_MEMORY: &str = "the stored state has used up its share of ottla.memory.limit.bytes; \
-    delete topics or groups, or raise the limit";
+    the broker's log says what takes the most";
 
 /// The sentence of each refusal of a group request for lack of memory.
-pub(crate) const NO_MEMORY_FOR_GROUPS: &str = "the stored state has used its share of ottla.memory.limit.bytes, or group members have reached \
-     ottla.group.bytes if that is set; delete topics or groups, or raise the limit";
+pub(crate) const NO_MEMORY_FOR_GROUPS: &str = "the stored state has used up its share of ottla.memory.limit.bytes, or \
+    group members have reached ottla.group.bytes if that is set; the broker's log says what takes the most";
 
 /// A command would take more memory than there is room for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,11 +39,56 @@ impl Display for NoMemory {
     }
 }
 
+/// The part of the state that takes the most memory. It is displayed as a refusal that says how to free that part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemoryCause {
+    /// [`StateBytes::topics`].
+    Topics,
+    /// [`StateBytes::partitions`].
+    Partitions,
+    /// [`StateBytes::transactions`].
+    Transactions,
+    /// [`StateBytes::groups`] and [`StateBytes::offsets`].
+    Groups,
+    /// [`StateBytes::share_groups`].
+    ShareGroups,
+    /// [`StateBytes::access`].
+    Access,
+    /// [`StateBytes::schemas`].
+    Schemas,
+    /// [`StateBytes::outboxes`].
+    Outboxes,
+}
+
+impl Display for MemoryCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (part, remedy) = match self {
+            MemoryCause::Topics => ("topics and their partitions", "delete unused topics"),
+            MemoryCause::Partitions => {
+                ("the partitions' indexes, producers and aborted transactions", "shorten retention")
+            }
+            MemoryCause::Transactions => ("transactional ids", "lower transactional.id.expiration.ms"),
+            MemoryCause::Groups => ("groups and their offsets", "delete unused groups"),
+            MemoryCause::ShareGroups => ("share groups, which never expire", "delete unused ones"),
+            MemoryCause::Access => ("ACLs, users, quotas and tokens", "delete unused ones"),
+            MemoryCause::Schemas => ("schemas", "permanently delete unused subjects"),
+            MemoryCause::Outboxes => ("outbox rows that await deletion", "let the relay delete them"),
+        };
+        write!(
+            f,
+            "the stored state has no room for this within ottla.memory.limit.bytes; its largest part is {part}; \
+             {remedy}, or raise the limit"
+        )
+    }
+}
+
 /// Why the state grows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Growth {
     /// A new topic, partition, group, transactional id, token, subject or configuration.
     New,
+    /// A new group of an application that has many already. It leaves a sixth of the limit to other applications.
+    OneOfMany,
     /// More members, offsets or transactions of what exists; and access control, with which an operator stops the
     /// client that takes the memory.
     Existing,
@@ -54,8 +103,10 @@ pub struct StateBytes {
     pub partitions: usize,
     /// Transactional ids and open transactions.
     pub transactions: usize,
-    /// Groups, their members and assignments, and share partitions.
+    /// Groups other than share groups, with their members and assignments.
     pub groups: usize,
+    /// Share groups, with their members and their progress in each partition.
+    pub share_groups: usize,
     /// Committed and staged offsets.
     pub offsets: usize,
     /// ACLs, users, quotas and delegation tokens.
@@ -68,12 +119,13 @@ pub struct StateBytes {
 
 impl StateBytes {
     /// Each part with its name.
-    pub fn parts(&self) -> [(&'static str, usize); 8] {
+    pub fn parts(&self) -> [(&'static str, usize); 9] {
         [
             ("topics", self.topics),
             ("partitions", self.partitions),
             ("transactions", self.transactions),
             ("groups", self.groups),
+            ("share_groups", self.share_groups),
             ("offsets", self.offsets),
             ("access", self.access),
             ("schemas", self.schemas),
@@ -87,10 +139,26 @@ impl StateBytes {
             + self.partitions
             + self.transactions
             + self.groups
+            + self.share_groups
             + self.offsets
             + self.access
             + self.schemas
             + self.outboxes
+    }
+
+    /// What to tell the operator if this state leaves no room.
+    pub fn cause(&self) -> MemoryCause {
+        let parts = [
+            (MemoryCause::Outboxes, self.outboxes),
+            (MemoryCause::Schemas, self.schemas),
+            (MemoryCause::Access, self.access),
+            (MemoryCause::ShareGroups, self.share_groups),
+            (MemoryCause::Groups, self.groups + self.offsets),
+            (MemoryCause::Transactions, self.transactions),
+            (MemoryCause::Partitions, self.partitions),
+            (MemoryCause::Topics, self.topics),
+        ];
+        parts.into_iter().max_by_key(|(_, bytes)| *bytes).map_or(MemoryCause::Topics, |(cause, _)| cause)
     }
 }
 
@@ -99,13 +167,23 @@ impl StateBytes {
 pub(crate) struct Room {
     new: usize,
     existing: usize,
+    /// The part of `new` that [`Growth::OneOfMany`] may not take.
+    reserved: usize,
+    /// The state before the step.
+    used: StateBytes,
     /// Whether the step was refused something.
     pub(crate) has_refused: bool,
 }
 
 impl Default for Room {
     fn default() -> Room {
-        Room { new: usize::MAX, existing: usize::MAX, has_refused: false }
+        Room {
+            new: usize::MAX,
+            existing: usize::MAX,
+            reserved: 0,
+            used: StateBytes::default(),
+            has_refused: false,
+        }
     }
 }
 
@@ -114,25 +192,49 @@ impl Default for Room {
 pub(crate) struct Baseline(Option<usize>);
 
 impl Baseline {
-    /// The room of a step. Of the `used` bytes, `lists` are those of parts and aborted transactions.
-    pub(crate) fn room(&mut self, limit: usize, used: usize, lists: usize) -> Room {
+    /// The room of a step. Of the bytes of the state, `lists` are those of parts and aborted transactions, and
+    /// `evictable` those that the next ticks free if they must.
+    pub(crate) fn room(&mut self, limit: usize, state: &StateBytes, lists: usize, evictable: usize) -> Room {
+        let used = state.total();
         let baseline = self.0.filter(|_| used > limit).unwrap_or(used.saturating_sub(lists));
         self.0 = Some(baseline);
         let ceiling = limit.max(baseline + lists).saturating_add(limit / 4);
-        Room { new: limit.saturating_sub(used), existing: ceiling.saturating_sub(used), has_refused: false }
+        let new = limit.saturating_add(evictable.min(limit / 4)).saturating_sub(used);
+        Room {
+            new,
+            existing: ceiling.saturating_sub(used),
+            reserved: limit / 6,
+            used: *state,
+            has_refused: false,
+        }
     }
 }
 
 impl Room {
     /// Takes `bytes` of the room. No bytes are never refused.
     pub(crate) fn take(&mut self, growth: Growth, bytes: usize) -> Result<(), NoMemory> {
-        if bytes > if growth == Growth::New { self.new } else { self.existing } {
+        let room = match growth {
+            Growth::New => self.new,
+            Growth::OneOfMany => self.new.saturating_sub(self.reserved),
+            Growth::Existing => self.existing,
+        };
+        if bytes > room {
             self.has_refused = true;
             return Err(NoMemory);
         }
         self.new = self.new.saturating_sub(bytes);
         self.existing -= bytes;
         Ok(())
+    }
+
+    /// The growth by a new group. `is_one_of_many` compares names, so it is called only when memory is short.
+    pub(crate) fn growth_of_new_group(&self, is_one_of_many: impl FnOnce() -> bool) -> Growth {
+        if self.new / 2 < self.reserved && is_one_of_many() { Growth::OneOfMany } else { Growth::New }
+    }
+
+    /// Why this room is no larger.
+    pub(crate) fn cause(&self) -> MemoryCause {
+        self.used.cause()
     }
 }
 

@@ -6,6 +6,7 @@ mod backlog;
 mod batch_size;
 mod command;
 mod delete_records;
+mod finished;
 mod image;
 mod index;
 mod invariants;
@@ -52,6 +53,7 @@ use crate::memory::PRODUCER_BYTES;
 use crate::reach::Reach;
 use crate::transactions::Transactions;
 use adopted::AdoptedParts;
+use finished::FinishedEviction;
 use index::ReleasedData;
 use live::LiveBytes;
 use lru::ProducerLru;
@@ -86,6 +88,9 @@ pub struct Partitions {
     adopted: AdoptedParts,
     lru: ProducerLru,
     sweeps: Sweeps,
+    finished_eviction: FinishedEviction,
+    /// The number of producers of finished transactions that the partitions may drop.
+    evictable_finished: usize,
     /// The sum of [`Partition::index_bytes`].
     index_bytes: usize,
     /// The sum of [`Partition::list_bytes`].
@@ -215,6 +220,7 @@ impl Partitions {
         for partition in self.table.remove_topic(topic) {
             self.list_bytes -= partition.list_bytes();
             self.index_bytes -= partition.index_bytes();
+            self.evictable_finished -= partition.producers.evictable_finished();
             self.release(&partition.release());
         }
     }
@@ -238,11 +244,13 @@ impl Partitions {
         if let Some(before) = partition.and_then(|at| self.table.get(at)) {
             self.index_bytes -= before.index_bytes();
             self.list_bytes -= before.list_bytes();
+            self.evictable_finished -= before.producers.evictable_finished();
         }
         self.apply_record(at, record);
         if let Some(after) = partition.and_then(|at| self.table.get(at)) {
             self.index_bytes += after.index_bytes();
             self.list_bytes += after.list_bytes();
+            self.evictable_finished += after.producers.evictable_finished();
         }
     }
 
@@ -317,7 +325,9 @@ impl Partitions {
     fn apply_batch(&mut self, position: LogPosition, appended: &BatchAppended, place: BatchPlace) {
         let Some(partition) = self.table.get_mut(appended.partition) else { return };
         let known = partition.producer_count();
+        self.evictable_finished -= partition.producers.evictable_finished();
         let stored = partition.apply_batch(appended, place);
+        self.evictable_finished += partition.producers.evictable_finished();
         self.live.add(&stored, partition.index.unindexed_end);
         if partition.producer_count() > known
             && let Some(state) = partition.producer(appended.summary.producer_id)
@@ -333,7 +343,9 @@ impl Partitions {
         let Some(partition) = self.table.get_mut(at) else { return };
         let before = partition.index_bytes();
         let lists_before = partition.list_bytes();
+        self.evictable_finished -= partition.producers.evictable_finished();
         partition.apply_marker(marker, offset);
+        self.evictable_finished += partition.producers.evictable_finished();
         self.list_bytes += partition.list_bytes() - lists_before;
         self.index_bytes += partition.index_bytes() - before;
         self.live.tail_entries += 1;

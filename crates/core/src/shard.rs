@@ -8,6 +8,7 @@ mod hidden_topics;
 mod invariants;
 mod outbox;
 mod retention;
+mod shortage;
 mod snapshot;
 
 pub use fencing::FencedClients;
@@ -34,6 +35,7 @@ use crate::users::Users;
 use crate::{offsets, partitions, transactions};
 use ottla_types::record::LogRecord;
 use ottla_types::{DEBUG_CHECKS, Millis, NeededObjects};
+use shortage::Shortage;
 
 /// All state of a broker. There is one shard; the headers on disk have its number.
 #[derive(Debug)]
@@ -60,6 +62,7 @@ pub struct Shard {
     clock_grace: Option<ClockGrace>,
     /// Volatile.
     memory_baseline: Baseline,
+    shortage: Shortage,
     /// The number of steps that rejected something for lack of memory. Volatile.
     memory_refusals: u64,
     /// The steps since the invariants of the state were last checked. Volatile.
@@ -100,6 +103,7 @@ impl Shard {
             clock_stepped: None,
             clock_grace: None,
             memory_baseline: Baseline::default(),
+            shortage: Shortage::default(),
             memory_refusals: 0,
             unchecked_steps: 0,
         }
@@ -146,9 +150,10 @@ impl Shard {
         if DEBUG_CHECKS {
             self.check_state_if_due();
         }
-        let used = self.state_bytes().total();
+        let used = self.state_bytes();
         let limit = self.catalog.settings().memory.state;
-        out.room = self.memory_baseline.room(limit, used, self.partitions.list_bytes);
+        out.room =
+            self.memory_baseline.room(limit, &used, self.partitions.list_bytes, self.evictable_bytes());
         let first_effect = out.count();
         if self.transactions.uses_permits() {
             self.route_with_permits(now, input, out);
@@ -167,7 +172,8 @@ impl Shard {
             topics: self.catalog.bytes(),
             partitions: self.partitions.bytes(),
             transactions: self.transactions.bytes(),
-            groups: self.groups.bytes(),
+            groups: self.groups.bytes() - self.groups.share_bytes(),
+            share_groups: self.groups.share_bytes(),
             offsets: self.offsets.bytes(),
             access: self.acls.bytes()
                 + self.users.bytes()
@@ -307,6 +313,7 @@ impl Shard {
             Some(self.partitions.deadline(&self.catalog)),
             self.groups.deadline(),
             self.hidden_topics_deadline(),
+            self.shortage_deadline(),
             self.offsets.deadline(&self.groups),
             self.delegation_tokens.deadline(),
         ]
@@ -418,6 +425,7 @@ impl Shard {
             partitions::Readers { count, imported },
             out,
         );
+        self.evict_leftovers(now, out);
         self.groups.tick(now, wall, &self.catalog, out);
         self.offsets.tick(now, wall, &self.catalog, &self.groups, out);
         self.expire_hidden_topic(now, out);

@@ -3,6 +3,7 @@
 mod add_to_txn;
 mod command;
 mod end_txn;
+mod families;
 mod filter;
 mod init_producer_id;
 mod invariants;
@@ -28,6 +29,7 @@ pub use witness::WitnessCommand;
 use crate::config::Settings;
 use crate::effect::Effects;
 use crate::reach::Reach;
+use families::{Eviction, Families};
 use ottla_types::record::{
     LogRecord, SnapshotUnit, TransactionEnded, TransactionExtended, TransactionForgotten, TransactionRecord,
     TransactionState, TransactionStatus, TransactionUpdated, Witness,
@@ -80,6 +82,10 @@ pub struct Transactions {
     open: BTreeSet<(Millis, String)>,
     /// The others by the time of their last change (T-143).
     idle: BTreeSet<(Millis, String)>,
+    families: Families,
+    eviction: Option<Eviction>,
+    /// The part of `bytes` that the ids in `open` take, without their partitions.
+    open_id_bytes: usize,
     permits: Permits,
     witness: Option<Witness>,
     /// The term of the last witness that this leader has appointed. Volatile.
@@ -98,6 +104,9 @@ impl Transactions {
             table: BTreeMap::new(),
             open: BTreeSet::new(),
             idle: BTreeSet::new(),
+            families: Families::default(),
+            eviction: None,
+            open_id_bytes: 0,
             permits: Permits::default(),
             witness: None,
             appointed_term: None,
@@ -281,6 +290,7 @@ impl Transactions {
         if let Some(gone) = self.table.remove(&forgotten.transactional_id) {
             self.bytes -= transaction_bytes(&gone);
             self.unlist(&gone.state);
+            self.families.remove(&forgotten.transactional_id);
             self.permits.forget(&forgotten.transactional_id);
         }
     }
@@ -313,6 +323,11 @@ impl Transactions {
             let before = before.state.clone();
             self.unlist(&before);
             self.permits.apply_state(position, &before, &next.state);
+        } else {
+            self.families.add(&name);
+        }
+        if next.is_ongoing() {
+            self.open_id_bytes += id_bytes(&name);
         }
         match due(&next.state) {
             (true, at) => self.open.insert((at, name.clone())),
@@ -323,6 +338,9 @@ impl Transactions {
     }
 
     fn unlist(&mut self, state: &TransactionState) {
+        if state.status == TransactionStatus::Ongoing {
+            self.open_id_bytes -= id_bytes(&state.transactional_id);
+        }
         match due(state) {
             (true, at) => self.open.remove(&(at, state.transactional_id.clone())),
             (false, at) => self.idle.remove(&(at, state.transactional_id.clone())),

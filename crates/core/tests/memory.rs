@@ -1,6 +1,7 @@
 //! The memory limit of the stored state, against what the state really allocates.
 #![cfg(test)]
 
+mod finished;
 mod index;
 mod state;
 
@@ -21,9 +22,14 @@ fn used(node: &Node) -> usize {
     node.shard.state_bytes().total()
 }
 
+/// A name without digits, as a person might choose it.
+fn unrelated_name(number: usize) -> String {
+    number.to_string().bytes().map(|digit| char::from(digit - b'0' + b'a')).collect()
+}
+
 /// Commits offsets under new group ids until that is refused; returns how many groups there are.
 fn fill(node: &mut Node) -> usize {
-    (0..).take_while(|number| node.commit(&name(*number), TOPIC, PARTITIONS, 4000)).count()
+    (0..).take_while(|number| node.commit(&unrelated_name(*number), TOPIC, PARTITIONS, 4000)).count()
 }
 
 #[test]
@@ -50,7 +56,7 @@ fn each_kind_of_state_ends_at_the_limit() {
         let ceiling = limit(&node) + limit(&node) / 4;
         let ballast = i32::try_from((limit(&node) - (1 << 20)) / 1024).unwrap();
         assert!(node.create_topic("ballast", ballast));
-        let count = (0..20_000).take_while(|number| add(&mut node, &name(*number))).count();
+        let count = (0..20_000).take_while(|number| add(&mut node, &unrelated_name(*number))).count();
         assert!((50..20_000).contains(&count), "{title}: {count}");
         assert!(used(&node) <= ceiling + (64 << 10), "{title}: {} of {ceiling}", used(&node));
         assert_eq!(node.shard.memory_refusals(), 1, "{title}");
@@ -64,12 +70,12 @@ fn at_the_limit_what_exists_keeps_working_and_deletions_make_room() {
     node.ask(end).unwrap();
     let groups = fill(&mut node);
     assert!(!node.create_topic("new", 100) && !node.join_share("new", TOPIC));
-    assert!(node.commit(&name(0), TOPIC, PARTITIONS, 4000));
+    assert!(node.commit(&unrelated_name(0), TOPIC, PARTITIONS, 4000));
     assert!(node.commit("readers", TOPIC, PARTITIONS, 100));
-    assert!(node.join_consumer("readers", "member") && node.join_classic(&name(1), "member", 100));
-    let end = node.begin("shop", TOPIC, PARTITIONS, &name(2)).unwrap();
+    assert!(node.join_consumer("readers", "member") && node.join_classic(&unrelated_name(1), "member", 100));
+    let end = node.begin("shop", TOPIC, PARTITIONS, &unrelated_name(2)).unwrap();
     node.ask(end).unwrap();
-    let results = node.ask(DeleteGroups { groups: (3..groups).map(name).collect() });
+    let results = node.ask(DeleteGroups { groups: (3..groups).map(unrelated_name).collect() });
     assert!(results.iter().all(Result::is_ok));
     assert!(node.create_topic("new", 100) && node.join_share("new", TOPIC));
 }
@@ -116,13 +122,36 @@ fn leave_share(node: &mut Node, group_id: &str) {
 
 #[test]
 fn abandoned_share_groups_do_not_lock_out_other_groups() {
-    let mut node = Node::new(&[("ottla.memory.limit.bytes", "1073741824")]).with_topic();
+    let mut node = Node::new(&SMALL).with_topic();
     assert!(node.create_topic("queue", 1000));
-    for run in 0..200 {
-        assert!(node.join_share(&name(run), "queue"), "run {run}");
-        leave_share(&mut node, &name(run));
+    let mut groups = 0;
+    while node.join_share(&name(groups), "queue") {
+        leave_share(&mut node, &name(groups));
+        groups += 1;
     }
+    assert!((400..1000).contains(&groups), "{groups}");
+    assert!(node.shard.state_bytes().cause().to_string().contains("share groups"));
     assert!(node.join_classic("classic", "member", 100) && node.join_consumer("consumer", "member"));
+    assert!(node.commit("readers", "queue", 1000, 0) && node.create_topic("new", 1000));
+    assert!(node.join_share("workers", "queue") && node.join_share(&name(0), "queue"));
+}
+
+#[test]
+fn abandoned_consumer_groups_do_not_lock_out_other_groups() {
+    let mut node = Node::new(&SMALL).with_topic();
+    let groups = (0..).take_while(|number| node.commit(&name(*number), TOPIC, PARTITIONS, 1000)).count();
+    assert!(used(&node) > limit(&node) / 4 * 3);
+    assert!(!node.join_consumer(&name(groups), "member") && node.join_consumer(&name(0), "member"));
+    assert!(node.join_classic("classic", "member", 100) && node.join_share("workers", TOPIC));
+    assert!(node.commit("readers", TOPIC, PARTITIONS, 0) && node.create_topic("new", 1000));
+}
+
+#[test]
+fn a_refused_topic_names_what_takes_the_memory() {
+    let mut node = Node::new(&SMALL).with_topic();
+    fill(&mut node);
+    let refusal = node.try_create_topic("new", 1000).unwrap_err().to_string();
+    assert!(refusal.contains("its largest part is groups and their offsets"), "{refusal}");
 }
 
 #[test]
@@ -167,6 +196,8 @@ fn groups_without_members_do_not_use_up_the_limit_for_groups() {
     let mut node = Node::new(&[("ottla.group.bytes", "100000")]).with_topic();
     for number in 0..500 {
         assert!(node.commit(&name(number), TOPIC, PARTITIONS, 10));
+        assert!(node.join_share(&name(500 + number), TOPIC), "{number}");
+        leave_share(&mut node, &name(500 + number));
     }
     assert!(node.join_classic("small", "member", 60_000));
     assert!(!node.join_classic("second", "member", 60_000));

@@ -18,7 +18,6 @@ use ottla_wire::messages::describe_share_group_offsets_response::{
 };
 use ottla_wire::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
 use ottla_wire::{ApiKey, ErrorCode, Text, Uuid};
-use std::ops::Bound;
 
 /// The most partitions that a request may name. A row takes twenty times the memory of its number.
 const MAX_PARTITIONS: usize = 200_000;
@@ -133,8 +132,7 @@ fn all_rows(
     first: Option<TopicPartition>,
     piece: &mut Piece<Row>,
 ) -> Option<TopicPartition> {
-    let range = (first.map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded);
-    let partitions = shard.groups().share(group_id)?.partitions().range(range).map(|(at, _)| *at);
+    let partitions = shard.groups().share(group_id)?.partitions().iter_from(first).map(|(at, _)| at);
     let mut current = None;
     piece.fill(partitions, |piece, at| {
         let Some(topic) = shard.catalog().topic(at.topic) else { return };
@@ -146,7 +144,7 @@ fn all_rows(
 }
 
 fn partition_row(shard: &Shard, group_id: &str, at: TopicPartition) -> Row {
-    let state = shard.groups().share(group_id).and_then(|group| group.partitions().get(&at));
+    let state = shard.groups().share(group_id).and_then(|group| group.partitions().get(at));
     let lag = state.zip(shard.partitions().get(at)).and_then(|(state, log)| state.lag(log.high_watermark()));
     Row::Partition(PartitionRow {
         partition_index: at.partition,

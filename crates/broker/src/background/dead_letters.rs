@@ -1,7 +1,7 @@
 //! Writes the dead letters of share groups (KIP-1191, G-145 to G-147).
 //!
 //! A record stays in the state Archiving until its dead letter is durable, so a crash may repeat a dead letter and
-//! cannot lose one. If the dead-letter topic cannot be used, the record is archived with a warning, as in Kafka.
+//! cannot lose one. If the dead-letter topic cannot be used, the record waits for it, whereas Kafka skips the record.
 
 use super::topic_io::{self, Appender, Interruption, MAX_DECOMPRESSED};
 use crate::context::{Context, random_topic_id};
@@ -13,14 +13,17 @@ use ottla_core::groups::share::{ArchiveDeadLetters, SharePartition};
 use ottla_types::record::{Delivery, DeliveryRange, RecordState};
 use ottla_types::{Offset, TopicPartition};
 use ottla_wire::batch::{Header, NewRecord};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+use tokio::time::timeout;
 
 /// The key with which a topic permits dead letters.
 const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
 /// The most dead letters of one partition that are written together.
 const MAX_LETTERS: usize = 500;
+/// How often a dead-letter topic that cannot be used is tried again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const HEADER_NAMES: [&str; 6] = [
     "__dlq.errors.topic",
     "__dlq.errors.partition",
@@ -46,30 +49,30 @@ struct DeadLetters {
 
 pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
     let warnings = LogLimit::default();
+    let mut blocked = BTreeSet::new();
     loop {
         let due = ctx.host.peek(|shard, _, _| due(shard)).await?;
-        if due.is_empty() {
-            ctx.host.settings().dead_letters_due.notified().await;
-        }
+        let was_blocked = std::mem::take(&mut blocked);
+        let count = due.len();
         for mut letters in due {
-            let failure = letters.write(ctx).await?;
-            let DeadLetters { group_id, topic, source, queue, offsets, .. } = letters;
-            if let Some(why) = failure
-                && let Some(suppressed) = warnings.admit(Instant::now())
-            {
-                let records = format!(
-                    "{} of {topic}-{} from offset {}",
-                    offsets.len(),
-                    source.partition,
-                    offsets[0].0.0
-                );
-                tracing::warn!(group_id, records, queue, suppressed, "dead letters were not written: {why}");
+            let key = (letters.group_id.clone(), letters.source);
+            if was_blocked.contains(&key) {
+                // A topic that takes only some of the letters would get those again with every attempt.
+                letters.offsets.truncate(1);
             }
-            let ranges = offsets
-                .into_iter()
-                .map(|(offset, delivery)| DeliveryRange { first: offset, last: offset, delivery })
-                .collect();
-            ctx.host.submit(ArchiveDeadLetters { group_id, partition: source, ranges }).await?;
+            match letters.write(ctx).await? {
+                None => letters.archive(ctx).await?,
+                Some(why) => {
+                    letters.warn(&warnings, &why);
+                    blocked.insert(key);
+                }
+            }
+        }
+        let more_are_due = ctx.host.settings().dead_letters_due.notified();
+        if count == 0 {
+            more_are_due.await;
+        } else if count == blocked.len() {
+            let _ = timeout(RETRY_INTERVAL, more_are_due).await;
         }
     }
 }
@@ -80,7 +83,7 @@ fn due(shard: &Shard) -> Vec<DeadLetters> {
         group
             .partitions()
             .iter()
-            .filter_map(move |(at, state)| DeadLetters::of(shard.catalog(), group_id, *at, state))
+            .filter_map(move |(at, state)| DeadLetters::of(shard.catalog(), group_id, at, state))
     });
     of_groups.collect()
 }
@@ -109,8 +112,34 @@ impl DeadLetters {
         })
     }
 
+    async fn archive(self, ctx: &Context) -> Result<(), Interruption> {
+        let DeadLetters { group_id, source, offsets, .. } = self;
+        let range = |(offset, delivery)| DeliveryRange { first: offset, last: offset, delivery };
+        let ranges = offsets.into_iter().map(range).collect();
+        ctx.host.submit(ArchiveDeadLetters { group_id, partition: source, ranges }).await?;
+        Ok(())
+    }
+
+    fn warn(&self, limit: &LogLimit, why: &str) {
+        let Some(suppressed) = limit.admit(Instant::now()) else { return };
+        let DeadLetters { group_id, topic, source, queue, offsets, .. } = self;
+        tracing::warn!(
+            group_id,
+            topic,
+            partition = source.partition,
+            offset = offsets[0].0.0,
+            queue,
+            suppressed,
+            "dead letters were not written: {why}; the group waits until they are, or until you delete its \
+             errors.deadletterqueue.topic.name"
+        );
+    }
+
     /// Writes the first offsets, at least one, and forgets the others. Returns the reason if the topic is unusable.
     async fn write(&mut self, ctx: &Context) -> Result<Option<String>, Interruption> {
+        if self.queue.is_empty() {
+            return Ok(None);
+        }
         let appender = match self.destination(ctx).await? {
             Ok(destination) => Appender::new(ctx, destination),
             Err(why) => return Ok(Some(why.to_owned())),

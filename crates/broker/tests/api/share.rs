@@ -22,6 +22,23 @@ async fn queue(settings: &[(&str, &str)], dead_letter_topic: &str) -> (Server, U
     let server = broker(settings).await;
     let mut peer = Peer::connect(&server).await;
     let topic_id = create(&mut peer, &[]).await;
+    configure(&server, dead_letter_topic).await;
+    let subscribed_topic_names = Some(vec![TOPIC.into()]);
+    peer.call(
+        &ShareGroupHeartbeatRequest {
+            group_id: "g".into(),
+            member_id: "a".into(),
+            subscribed_topic_names,
+            ..Default::default()
+        },
+        1,
+    )
+    .await;
+    (server, topic_id)
+}
+
+async fn configure(server: &Server, dead_letter_topic: &str) {
+    let mut peer = Peer::connect(server).await;
     let configs = [
         ("share.auto.offset.reset", "earliest"),
         ("share.partition.max.record.locks", "100"),
@@ -44,18 +61,6 @@ async fn queue(settings: &[(&str, &str)], dead_letter_topic: &str) -> (Server, U
         peer.call(&AlterConfigsRequest { resources, ..Default::default() }, 2).await.responses[0].error_code,
         0
     );
-    let subscribed_topic_names = Some(vec![TOPIC.into()]);
-    peer.call(
-        &ShareGroupHeartbeatRequest {
-            group_id: "g".into(),
-            member_id: "a".into(),
-            subscribed_topic_names,
-            ..Default::default()
-        },
-        1,
-    )
-    .await;
-    (server, topic_id)
 }
 
 async fn produce(server: &Server, count: i64) {
@@ -181,7 +186,7 @@ async fn g_110_g_116_too_many_sessions_and_unknown_modes_are_refused() {
 }
 
 #[tokio::test]
-async fn g_145_only_a_topic_that_permits_it_gets_dead_letters_and_the_group_continues_anyway() {
+async fn g_145_only_a_topic_that_permits_it_gets_dead_letters() {
     let creates = ("errors.deadletterqueue.auto.create.topics.enable", "true");
     let any_name = ("errors.deadletterqueue.topic.name.prefix", "");
     for (setting, name, ends) in [
@@ -190,17 +195,49 @@ async fn g_145_only_a_topic_that_permits_it_gets_dead_letters_and_the_group_cont
         (any_name, "dlq.g", &[101]),
         (any_name, TOPIC, &[101]),
     ] {
-        let (server, id) = queue(&[setting], name).await;
-        let mut a = Consumer::new(&server, id, "a").await;
-        produce(&server, 100).await;
-        a.fetch().await;
-        produce(&server, 1).await;
-        a.acknowledge(REJECT).await;
-        assert_eq!(a.fetch().await, (100, 1));
-        let mut found = Vec::new();
-        for topic in a.peer.call(&MetadataRequest { topics: None, ..Default::default() }, 12).await.topics {
-            found.push(only(a.peer.call(&fetch_request(topic.topic_id, 13, 0), 13).await).high_watermark);
+        let (server, mut a) = with_rejected_window(setting, name).await;
+        if ends.len() == 1 {
+            // The group continues once it no longer has a dead-letter topic.
+            sleep(Duration::from_millis(200)).await;
+            configure(&server, "").await;
         }
-        assert_eq!(found, ends, "{name}");
+        assert_eq!(a.fetch().await, (100, 1));
+        assert_eq!(end_offsets(&mut a.peer).await, ends, "{name}");
     }
+}
+
+#[tokio::test]
+async fn g_146_dead_letters_wait_until_their_topic_can_be_used() {
+    let creates = ("errors.deadletterqueue.auto.create.topics.enable", "true");
+    let (server, mut a) = with_rejected_window(creates, "wrong-prefix").await;
+    sleep(Duration::from_millis(200)).await;
+    configure(&server, "dlq.g").await;
+    assert_eq!(a.fetch().await, (100, 1));
+    // The first dead letter opens the window, and the others follow it.
+    let all_are_written = async {
+        while end_offsets(&mut a.peer).await != [100, 101] {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(Duration::from_secs(25), all_are_written).await.unwrap();
+}
+
+/// A consumer that has rejected the first 100 of 101 records.
+async fn with_rejected_window(setting: (&str, &str), dead_letter_topic: &str) -> (Server, Consumer) {
+    let (server, id) = queue(&[setting], dead_letter_topic).await;
+    let mut a = Consumer::new(&server, id, "a").await;
+    produce(&server, 100).await;
+    a.fetch().await;
+    produce(&server, 1).await;
+    a.acknowledge(REJECT).await;
+    (server, a)
+}
+
+/// The end of each topic, in the order of their names.
+async fn end_offsets(peer: &mut Peer) -> Vec<i64> {
+    let mut found = Vec::new();
+    for topic in peer.call(&MetadataRequest { topics: None, ..Default::default() }, 12).await.topics {
+        found.push(only(peer.call(&fetch_request(topic.topic_id, 13, 0), 13).await).high_watermark);
+    }
+    found
 }

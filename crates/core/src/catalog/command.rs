@@ -2,7 +2,7 @@
 
 use crate::config::ConfigError;
 use crate::effect::Ticket;
-use crate::memory::NoMemory;
+use crate::memory::MemoryCause;
 use ottla_types::TopicId;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -175,7 +175,7 @@ pub enum TopicError {
     /// The request creates more partitions than this, in all its topics.
     TooManyPartitions(i32),
     /// The stored state has no room for it.
-    NoMemory,
+    NoMemory(MemoryCause),
 }
 
 impl fmt::Display for TopicError {
@@ -192,7 +192,7 @@ impl fmt::Display for TopicError {
                 write!(f, "replication factor {factor} cannot be met: there is only one broker")
             }
             TopicError::BadConfig(error) => error.fmt(f),
-            TopicError::NoMemory => NoMemory.fmt(f),
+            TopicError::NoMemory(cause) => cause.fmt(f),
             TopicError::TooManyPartitions(most) => {
                 write!(
                     f,

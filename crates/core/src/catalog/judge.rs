@@ -32,7 +32,7 @@ impl NewPartitions {
         if count > MAX_PARTITIONS - self.0 {
             return Err(TopicError::TooManyPartitions(MAX_PARTITIONS));
         }
-        out.room.take(Growth::New, bytes)?;
+        take_room(Growth::New, bytes, out)?;
         self.0 += count;
         Ok(())
     }
@@ -298,7 +298,7 @@ impl Catalog {
     }
 
     fn judge_change(&self, change: &ConfigChange, out: &mut Effects) -> Result<LogRecord, TopicError> {
-        let mut admit = |growth, old: usize, new: usize| out.room.take(growth, new.saturating_sub(old));
+        let mut admit = |growth, old: usize, new: usize| take_room(growth, new.saturating_sub(old), out);
         match &change.target {
             ConfigTarget::Topic(name) => {
                 let topic = self.topic_named(name).ok_or_else(|| TopicError::UnknownName(name.clone()))?;
@@ -416,10 +416,8 @@ fn judge_configs(
     Ok(configs)
 }
 
-impl From<NoMemory> for TopicError {
-    fn from(_: NoMemory) -> TopicError {
-        TopicError::NoMemory
-    }
+fn take_room(growth: Growth, bytes: usize, out: &mut Effects) -> Result<(), TopicError> {
+    out.room.take(growth, bytes).map_err(|NoMemory| TopicError::NoMemory(out.room.cause()))
 }
 
 impl From<ConfigError> for TopicError {

@@ -150,7 +150,7 @@ impl Groups {
             self.timers.remove(&(at, group_id.to_owned()));
         }
         if let Group::Share(group) = group {
-            group.partitions().keys().for_each(|at| self.share_topics.remove(at.topic, group_id));
+            group.partitions().topics().for_each(|topic| self.share_topics.remove(topic, group_id));
         }
     }
 }

@@ -10,6 +10,7 @@ mod command;
 mod heartbeat;
 mod invariants;
 mod partition;
+mod table;
 
 pub use command::{
     Acknowledge, AcknowledgeError, AcknowledgeReply, AcknowledgeType, Acknowledgement, Acquire,
@@ -18,6 +19,8 @@ pub use command::{
     ShareHeartbeat, ShareHeartbeatReply, ShareOffsetsError,
 };
 pub use partition::SharePartition;
+pub use table::SharePartitions;
+pub(super) use table::{deliveries_bytes, initialized_bytes};
 
 use super::epochs;
 use super::member_timers::{MemberTimers, next_look};
@@ -25,21 +28,12 @@ use super::turn::{Proposal, Turn};
 use super::view::{GroupListing, GroupState, GroupType};
 use crate::catalog::Catalog;
 use crate::memory::{TARGET_BYTES, TREES_BYTES, text_bytes};
-use crate::topic_index::all_partitions;
 use ottla_types::record::{
     DeliveriesUpdated, DeliveryRange, GroupEpochs, LogRecord, PartitionDeliveries, RecordState,
     ShareGroupUpdated, ShareMember,
 };
 use ottla_types::{Millis, Offset, TopicId, TopicPartition};
 use std::collections::BTreeMap;
-
-/// The approximate memory of a partition without records in flight, in bytes.
-pub(super) const PARTITION_BYTES: usize = 192;
-
-/// The memory of a partition's records in flight and their locks, in bytes.
-pub(super) fn deliveries_bytes(ranges: usize) -> usize {
-    if ranges == 0 { 0 } else { 1024 + 256 * ranges }
-}
 
 /// New states of records, by partition.
 type StateChanges = Vec<(TopicPartition, Vec<DeliveryRange>)>;
@@ -52,7 +46,7 @@ pub struct ShareGroup {
     members: BTreeMap<String, ShareMember>,
     /// The target assignment, by member id.
     targets: BTreeMap<String, Vec<TopicPartition>>,
-    partitions: BTreeMap<TopicPartition, SharePartition>,
+    partitions: SharePartitions,
     pub(super) timers: MemberTimers,
     /// No lock expires before this.
     next_lock_expiry: Option<Millis>,
@@ -87,7 +81,7 @@ impl ShareGroup {
     }
 
     /// The partitions that a member has subscribed to, or that were given a start offset.
-    pub fn partitions(&self) -> &BTreeMap<TopicPartition, SharePartition> {
+    pub fn partitions(&self) -> &SharePartitions {
         &self.partitions
     }
 
@@ -96,15 +90,14 @@ impl ShareGroup {
     }
 
     pub(super) fn has_topic(&self, topic: TopicId) -> bool {
-        let first = self.partitions.range(TopicPartition { topic, partition: 0 }..).next();
-        first.is_some_and(|(at, _)| at.topic == topic)
+        self.partitions.has_topic(topic)
     }
 
     pub(super) fn bytes(&self) -> usize {
         let members = self.members().map(member_bytes);
         let targets = self.targets.values().map(|target| target.len() * TARGET_BYTES);
         let trees = if self.is_empty() { TREES_BYTES / 4 } else { TREES_BYTES };
-        trees + members.chain(targets).chain(self.partitions.values().map(partition_bytes)).sum::<usize>()
+        trees + members.chain(targets).sum::<usize>() + self.partitions.bytes()
     }
 
     pub(super) fn target_len(&self, member_id: &str) -> usize {
@@ -123,8 +116,7 @@ impl ShareGroup {
             self.timers.arm_later(&member.member_id);
         }
         self.targets.extend(record.targets.iter().cloned());
-        self.partitions
-            .extend(record.initialized.iter().map(|&(at, start)| (at, SharePartition::new(start))));
+        self.partitions.initialize(&record.initialized);
         for topic in &record.deleted {
             self.apply_deletion(*topic);
         }
@@ -132,7 +124,7 @@ impl ShareGroup {
 
     pub(super) fn apply_deliveries(&mut self, record: &DeliveriesUpdated) {
         for update in &record.partitions {
-            let Some(partition) = self.partitions.get_mut(&update.partition) else { continue };
+            let Some(partition) = self.partitions.get_mut(update.partition) else { continue };
             partition.apply(update);
             // Replay finds acquired records without locks. The first tick releases them (G-131).
             let is_unlocked = |range: &DeliveryRange| {
@@ -146,19 +138,18 @@ impl ShareGroup {
 
     /// Drops the partitions of a topic, and returns their memory in bytes.
     pub(super) fn apply_deletion(&mut self, topic: TopicId) -> usize {
-        let dropped = self.partitions.extract_if(all_partitions(topic), |_, _| true);
-        dropped.map(|(_, partition)| partition_bytes(&partition)).sum()
+        self.partitions.remove_topic(topic)
     }
 
     pub(super) fn snapshot(&self, rows: &mut Vec<LogRecord>) {
         rows.push(LogRecord::from(ShareGroupUpdated {
             members: self.members().cloned().collect(),
             targets: self.targets.clone().into_iter().collect(),
-            initialized: self.partitions.iter().map(|(at, partition)| (*at, partition.start())).collect(),
+            initialized: self.partitions.iter().map(|(at, partition)| (at, partition.start())).collect(),
             ..self.unchanged()
         }));
-        for (at, partition) in &self.partitions {
-            rows.extend(self.deliveries_record(vec![(*at, partition.in_flight().collect())]));
+        for (at, partition) in self.partitions.iter() {
+            rows.extend(self.deliveries_record(vec![(at, partition.in_flight().collect())]));
         }
     }
 
@@ -169,9 +160,10 @@ impl ShareGroup {
 
     /// Proposes these start offsets for the partitions.
     pub(super) fn initialize(&self, initialized: Vec<(TopicPartition, Offset)>) -> Proposal<()> {
-        let new = initialized.iter().filter(|(at, _)| !self.partitions.contains_key(at)).count();
+        let new: Vec<_> =
+            initialized.iter().copied().filter(|(at, _)| self.partitions.get(*at).is_none()).collect();
         let record = ShareGroupUpdated { initialized, ..self.unchanged() };
-        Proposal { reply: (), record: Some(record.into()), added_bytes: new * PARTITION_BYTES }
+        Proposal { reply: (), record: Some(record.into()), added_bytes: initialized_bytes(&new) }
     }
 
     /// None if nothing changes.
@@ -187,7 +179,7 @@ impl ShareGroup {
     fn end_deliveries(&self, changes: StateChanges, turn: &mut Turn) {
         let window = turn.catalog.group_config(&self.id).share().window;
         let unblocks = |(at, ranges): &&(TopicPartition, Vec<DeliveryRange>)| {
-            let was_full = self.partitions.get(at).is_some_and(|partition| partition.is_window_full(window));
+            let was_full = self.partitions.get(*at).is_some_and(|partition| partition.is_window_full(window));
             ranges.iter().any(|range| was_full || range.delivery.state == RecordState::Available)
         };
         let unblocked: Vec<TopicPartition> = changes.iter().filter(unblocks).map(|(at, _)| *at).collect();
@@ -229,15 +221,11 @@ impl ShareGroup {
         let released = self
             .partitions
             .iter()
-            .map(|(at, partition)| (*at, partition.release(&config, |lock| lock.deadline <= now)));
+            .map(|(at, partition)| (at, partition.release(&config, |lock| lock.deadline <= now)));
         self.end_deliveries(released.collect(), turn);
         self.next_lock_expiry =
-            next_look(self.partitions.values().flat_map(SharePartition::lock_deadlines), now);
+            next_look(self.partitions.iter().flat_map(|(_, partition)| partition.lock_deadlines()), now);
     }
-}
-
-fn partition_bytes(partition: &SharePartition) -> usize {
-    PARTITION_BYTES + deliveries_bytes(partition.range_count())
 }
 
 pub(super) fn member_bytes(member: &ShareMember) -> usize {

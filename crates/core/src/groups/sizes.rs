@@ -10,6 +10,7 @@ use super::group::Group;
 use super::{Groups, consumer, share, streams};
 use crate::effect::Effects;
 use crate::memory::{Growth, TARGET_BYTES, TREES_BYTES, text_bytes};
+use crate::name_family::is_one_of_many;
 use crate::refusal::{Facts, Rejection};
 use ottla_types::record::{GroupRecord, LogRecord};
 use std::collections::BTreeMap;
@@ -27,6 +28,8 @@ pub(crate) fn empty_group_bytes(group_id: &str) -> usize {
 pub(super) struct GroupSizes {
     by_id: BTreeMap<String, GroupSize>,
     total: usize,
+    /// The part of `total` that share groups take.
+    share_total: usize,
     /// The part of `total` that counts against `members_limit`.
     members_total: usize,
     /// `ottla.group.bytes`.
@@ -40,11 +43,19 @@ struct GroupSize {
     of_members: usize,
     /// The bytes of the changes since it was counted.
     changed: usize,
+    has_members: bool,
+    is_share: bool,
+}
+
+impl GroupSize {
+    fn share_bytes(&self) -> usize {
+        if self.is_share { self.counted + self.changed } else { 0 }
+    }
 }
 
 impl GroupSizes {
     pub(super) fn new(members_limit: Option<usize>) -> GroupSizes {
-        GroupSizes { by_id: BTreeMap::new(), total: 0, members_total: 0, members_limit }
+        GroupSizes { by_id: BTreeMap::new(), total: 0, share_total: 0, members_total: 0, members_limit }
     }
 
     /// Notes a change of `bytes`, after it has happened; with `usize::MAX` the group is counted in any case.
@@ -55,25 +66,35 @@ impl GroupSizes {
             None => self.by_id.entry(group_id.to_owned()).or_default(),
         };
         self.total -= size.counted + size.changed;
+        self.share_total -= size.share_bytes();
         self.members_total -= size.of_members + size.changed;
         size.changed = size.changed.saturating_add(bytes);
         // The error must stay small next to the smallest figure that is compared with a limit.
         let compared = if self.members_limit.is_some() { size.of_members } else { size.counted };
-        if size.changed >= compared / 4 {
+        // An abandoned group does not change again, so an estimate that includes its last member would stay.
+        let was_abandoned = size.has_members && group.is_empty();
+        size.has_members = !group.is_empty();
+        if was_abandoned || size.changed >= compared / 4 {
             let bytes = group.bytes();
+            // A share group keeps its progress when its members have left.
+            let progress = if let Group::Share(group) = group { group.partitions().bytes() } else { 0 };
             *size = GroupSize {
                 counted: empty_group_bytes(group_id) + bytes,
-                of_members: bytes.saturating_sub(TREES_BYTES),
+                of_members: bytes.saturating_sub(TREES_BYTES + progress),
                 changed: 0,
+                has_members: size.has_members,
+                is_share: matches!(group, Group::Share(_)),
             };
         }
         self.total += size.counted + size.changed;
+        self.share_total += size.share_bytes();
         self.members_total += size.of_members + size.changed;
     }
 
     pub(super) fn remove(&mut self, group_id: &str) {
         if let Some(size) = self.by_id.remove(group_id) {
             self.total -= size.counted + size.changed;
+            self.share_total -= size.share_bytes();
             self.members_total -= size.of_members + size.changed;
         }
     }
@@ -90,6 +111,16 @@ impl GroupSizes {
 impl Groups {
     pub(crate) fn bytes(&self) -> usize {
         self.sizes.total + self.share_topics.bytes()
+    }
+
+    /// The part of [`Groups::bytes`] that share groups take.
+    pub(crate) fn share_bytes(&self) -> usize {
+        self.sizes.share_total + self.share_topics.bytes()
+    }
+
+    /// Whether many groups have ids that were generated like this one.
+    pub(crate) fn has_many_like(&self, group_id: &str) -> bool {
+        is_one_of_many(group_id, &self.groups)
     }
 
     /// Notes that a group has changed by at most `bytes`.
@@ -119,7 +150,10 @@ impl Groups {
         }
         let (growth, bytes) = match self.groups.contains_key(group_id) {
             true => (Growth::Existing, bytes),
-            false => (Growth::New, bytes + empty_group_bytes(group_id)),
+            false => (
+                out.room.growth_of_new_group(|| self.has_many_like(group_id)),
+                bytes + empty_group_bytes(group_id),
+            ),
         };
         out.room.take(growth, bytes).map_err(|_| error.into())
     }
@@ -171,7 +205,7 @@ pub(super) fn change_bytes(record: &GroupRecord) -> usize {
         }
         GroupRecord::ShareUpdated(record) => {
             record.members.iter().map(share::member_bytes).sum::<usize>()
-                + record.initialized.len() * share::PARTITION_BYTES
+                + share::initialized_bytes(&record.initialized)
                 + targets_bytes(&record.targets)
                 + (record.removed.len() + record.deleted.len()) * REMOVAL_BYTES
         }

@@ -10,7 +10,7 @@ use crate::catalog::{Catalog, Topic};
 use crate::effect::Effects;
 use crate::groups::{CommitKind, MemberRef, empty_group_bytes};
 use crate::hash::offsets_partition;
-use crate::memory::{Growth, NoMemory};
+use crate::memory::{Growth, NoMemory, Room};
 use crate::nodes::OFFSET_RETENTION_LEVEL;
 use crate::refusal::{Facts, Rejection};
 use crate::topic_index::TopicIndex;
@@ -62,8 +62,13 @@ impl Offsets {
             if others.groups.get(&group_id).is_some_and(|group| !group.has_offsets()) {
                 continue;
             }
-            let memory =
-                OffsetMemory::new(self, others, &group_id, stager.map(|(producer_id, _)| producer_id));
+            let memory = OffsetMemory::new(
+                self,
+                others,
+                &group_id,
+                stager.map(|(producer_id, _)| producer_id),
+                &out.room,
+            );
             let (_, offsets) = judge_offsets(others, topics, Ok(()), memory, out);
             match stager {
                 _ if out.room.has_refused => return Err(NoMemory),
@@ -137,7 +142,7 @@ fn commit_offsets(
     } else {
         Ok(())
     };
-    let memory = OffsetMemory::new(table, others, &ask.member.group_id, None);
+    let memory = OffsetMemory::new(table, others, &ask.member.group_id, None, &out.room);
     let (results, offsets) = judge_offsets(others, ask.topics, gate, memory, out);
     if !offsets.is_empty() {
         let group_id = ask.member.group_id;
@@ -164,7 +169,7 @@ fn stage_offsets(
 ) -> StageOffsetsReply {
     let gate =
         if any_exists(others.catalog, &ask.topics) { admit_stage(now, &ask, others, out) } else { Ok(()) };
-    let memory = OffsetMemory::new(table, others, &ask.member.group_id, Some(ask.producer_id));
+    let memory = OffsetMemory::new(table, others, &ask.member.group_id, Some(ask.producer_id), &out.room);
     let (results, offsets) = judge_offsets(others, ask.topics, gate, memory, out);
     if !offsets.is_empty() {
         out.append(OffsetsStaged {
@@ -240,7 +245,13 @@ struct OffsetMemory<'a> {
 }
 
 impl<'a> OffsetMemory<'a> {
-    fn new(table: &'a Offsets, others: &Others<'_>, group_id: &str, stager: Option<ProducerId>) -> Self {
+    fn new(
+        table: &'a Offsets,
+        others: &Others<'_>,
+        group_id: &str,
+        stager: Option<ProducerId>,
+        room: &Room,
+    ) -> Self {
         let old = table.groups.get(group_id).and_then(|group| match stager {
             None => Some(group.committed()),
             Some(producer_id) => group.staged().get(&producer_id),
@@ -248,7 +259,10 @@ impl<'a> OffsetMemory<'a> {
         let is_new = old.is_none() && others.groups.get(group_id).is_none();
         OffsetMemory {
             old,
-            growth: if is_new { Growth::New } else { Growth::Existing },
+            growth: match is_new {
+                true => room.growth_of_new_group(|| others.groups.has_many_like(group_id)),
+                false => Growth::Existing,
+            },
             first_bytes: if is_new { empty_group_bytes(group_id) } else { 0 },
             topic_bytes: TopicIndex::PAIR_BYTES,
             last_topic: None,

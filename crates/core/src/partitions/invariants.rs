@@ -29,6 +29,8 @@ impl Partitions {
         }
         debug_check_eq!(self.index_bytes, index_bytes);
         debug_check_eq!(self.list_bytes, list_bytes);
+        let evictable = self.iter().map(|(_, partition)| partition.producers.evictable_finished());
+        debug_check_eq!(self.evictable_finished, evictable.sum::<usize>());
         self.check_adopted();
     }
 
@@ -72,6 +74,7 @@ fn check_partition(at: TopicPartition, partition: &Partition) {
         partition.log_start.max(partition.high_watermark) <= partition.next_offset,
         "a bound of {at:?} lies beyond its end"
     );
+    partition.producers.check_state();
     let mut open = BTreeSet::new();
     for producer in partition.producers() {
         check_producer(at, partition, producer);

@@ -10,11 +10,13 @@
 
 use crate::refusal::{Facts, Rejection};
 use ottla_types::record::{BatchAppended, Marker, ProducerBatch, ProducerState};
-use ottla_types::{BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, next_sequence};
+use ottla_types::{BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, debug_check_eq, next_sequence};
 use std::collections::BTreeMap;
 
 /// Batches a producer is remembered by (T-41).
 const WINDOW: usize = 5;
+/// A partition keeps this many producers of finished transactions even when memory is short.
+const KEPT_FINISHED: usize = 4;
 
 /// What becomes of a batch that is not refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +46,8 @@ pub(super) struct Producers {
     /// The one with the highest id. Most partitions have only this one, and a map would cost each a kilobyte.
     newest: Option<ProducerState>,
     older: BTreeMap<ProducerId, ProducerState>,
+    /// The number of producers whose last transaction here has ended.
+    finished: usize,
 }
 
 impl Producers {
@@ -142,7 +146,9 @@ impl Producers {
         known.last_timestamp = batch.max_timestamp;
         let opens = batch.transactional && known.transaction_start.is_none();
         if opens {
+            let was_finished = is_finished(known);
             known.transaction_start = Some(appended.base_offset);
+            self.finished -= usize::from(was_finished);
         }
         opens.then_some(appended.base_offset)
     }
@@ -150,21 +156,28 @@ impl Producers {
     /// Takes in a marker; the first offset of the transaction that it ends, if one was open (T-127, T-128).
     pub(super) fn mark(&mut self, marker: &Marker) -> Option<Offset> {
         let known = self.get_or_create(marker.producer_id);
+        let was_finished = is_finished(known);
         // A producer may have raised its own epoch past its coordinator's (T-45): an end never takes that back.
         let epoch = known.epoch.max(marker.producer_epoch);
         set_epoch(known, epoch);
         known.coordinator_epoch = known.coordinator_epoch.max(marker.coordinator_epoch);
         known.last_append = marker.at;
         known.last_timestamp = marker.at;
-        known.transaction_start.take()
+        let first_offset = known.transaction_start.take();
+        let finishes = is_finished(known) && !was_finished;
+        self.finished += usize::from(finishes);
+        first_offset
     }
 
     pub(super) fn put(&mut self, state: ProducerState) {
         let id = state.producer_id;
-        *self.get_or_create(id) = state;
+        self.finished += usize::from(is_finished(&state));
+        let replaced = std::mem::replace(self.get_or_create(id), state);
+        self.finished -= usize::from(is_finished(&replaced));
     }
 
     pub(super) fn forget(&mut self, id: ProducerId) {
+        self.finished -= usize::from(self.get(id).is_some_and(is_finished));
         if self.newest.as_ref().is_some_and(|newest| newest.producer_id == id) {
             self.newest = self.older.pop_last().map(|(_, state)| state);
         } else {
@@ -179,6 +192,30 @@ impl Producers {
         };
         self.iter().filter(idle).map(|known| known.producer_id).collect()
     }
+
+    /// The number of producers of finished transactions that may be dropped when memory is short.
+    pub(super) fn evictable_finished(&self) -> usize {
+        self.finished.saturating_sub(KEPT_FINISHED)
+    }
+
+    /// Chooses `count` producers of finished transactions. Those that remember no batch go first, because they detect
+    /// no duplicate, and then the least recently used. Only the lowest ids compete, which bounds the work.
+    pub(super) fn least_needed(&self, count: usize) -> Vec<ProducerId> {
+        let finished = self.iter().filter(|known| is_finished(known)).take(8 * count + KEPT_FINISHED);
+        let mut candidates: Vec<_> =
+            finished.map(|known| (!known.batches.is_empty(), known.last_append, known.producer_id)).collect();
+        candidates.sort_unstable();
+        candidates.into_iter().take(count).map(|(_, _, id)| id).collect()
+    }
+
+    pub(super) fn check_state(&self) {
+        debug_check_eq!(self.finished, self.iter().filter(|known| is_finished(known)).count());
+    }
+}
+
+/// Whether the producer has ended a transaction in the partition, and has none open there.
+fn is_finished(known: &ProducerState) -> bool {
+    known.transaction_start.is_none() && known.coordinator_epoch >= 0
 }
 
 /// The remembered batch with exactly these sequence numbers and this epoch.

@@ -164,8 +164,7 @@ impl Partitions {
         });
     }
 
-    /// Evicts the least recently used producers when there are too many. Transactional producers are exempt, because
-    /// the number of transactional ids bounds them.
+    /// Evicts the least recently used non-transactional producers when there are too many.
     ///
     /// Unless the limit is set explicitly, producers that may still retry can also use half of `free_bytes`.
     pub(crate) fn evict_producers(

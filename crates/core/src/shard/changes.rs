@@ -168,7 +168,7 @@ impl<'a> Changes<'a> {
             GroupRecord::ShareUpdated(updated) => {
                 let group = self.shard.groups.share(group_id);
                 for (at, start) in &updated.initialized {
-                    let old = group.and_then(|group| Some(group.partitions().get(at)?.start()));
+                    let old = group.and_then(|group| Some(group.partitions().get(*at)?.start()));
                     self.add_reset(group_id, *at, old, *start);
                 }
                 for topic in &updated.deleted {

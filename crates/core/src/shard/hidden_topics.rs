@@ -8,7 +8,8 @@ use ottla_types::record::TopicDeleted;
 impl Shard {
     /// Whether hidden topics are removed before their time, so that deleting topics still frees memory.
     pub fn evicts_hidden_topics(&self) -> bool {
-        self.state_bytes().total() > self.catalog.settings().memory.state / 8 * 7
+        self.state_bytes().total().saturating_sub(self.evictable_bytes())
+            > self.catalog.settings().memory.state / 8 * 7
     }
 
     pub(super) fn hidden_topics_deadline(&self) -> Option<Millis> {

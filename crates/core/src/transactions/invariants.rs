@@ -1,6 +1,6 @@
 //! The invariants of transactional ids, and the transitions that a step may decide.
 
-use super::{Transaction, Transactions, due, transaction_bytes};
+use super::{Transaction, Transactions, due, id_bytes, transaction_bytes};
 use ottla_types::record::{Permit, TransactionEnded, TransactionRecord, TransactionState, TransactionStatus};
 use ottla_types::{Offset, ProducerEpoch, TopicPartition, debug_check, debug_check_eq};
 use std::collections::BTreeSet;
@@ -15,6 +15,8 @@ impl Transactions {
             }
         }
         debug_check_eq!(self.bytes, self.table.values().map(transaction_bytes).sum::<usize>());
+        debug_check_eq!(self.open_id_bytes, self.open.iter().map(|(_, id)| id_bytes(id)).sum::<usize>());
+        self.families.check_state(self.table.keys());
         self.permits.check_state(&self.table);
         let mut producer_ids = BTreeSet::new();
         for (id, transaction) in &self.table {

@@ -101,7 +101,7 @@ impl World {
     }
 
     fn share_partition(&self) -> &SharePartition {
-        &self.shard.groups().share("g").unwrap().partitions()[&p(0)]
+        self.shard.groups().share("g").unwrap().partitions().get(p(0)).unwrap()
     }
 }
 
@@ -244,7 +244,7 @@ fn g_84_g_95_a_share_group_never_expires_and_loses_deleted_topics() {
     assert_eq!(world.poll("a"), [(0, 7, 1)]);
     world.append(TopicDeleted { id: TOPIC, at: world.now }.into());
     world.restart();
-    assert!(world.shard.groups().share("g").unwrap().partitions().is_empty());
+    assert!(world.shard.groups().share("g").unwrap().partitions().topics().next().is_none());
 }
 
 #[test]

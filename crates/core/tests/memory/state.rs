@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use ottla_core::acls::CreateAcls;
 use ottla_core::catalog::{
-    AlterConfigs, ConfigChange, ConfigOp, ConfigTarget, CreateTopics, NewTopic, TopicRef,
+    AlterConfigs, ConfigChange, ConfigOp, ConfigTarget, CreateTopics, NewTopic, TopicError, TopicRef,
 };
 use ottla_core::config::Settings;
 use ottla_core::delegation_tokens::CreateToken;
@@ -82,6 +82,10 @@ impl Node {
     }
 
     pub(crate) fn create_topic(&mut self, name: &str, partitions: i32) -> bool {
+        self.try_create_topic(name, partitions).is_ok()
+    }
+
+    pub(crate) fn try_create_topic(&mut self, name: &str, partitions: i32) -> Result<(), TopicError> {
         let topic = NewTopic {
             name: name.to_owned(),
             id: TopicId(u128::from(self.position + 1).to_be_bytes()),
@@ -90,7 +94,7 @@ impl Node {
             assignments: Vec::new(),
             configs: Default::default(),
         };
-        self.ask(CreateTopics { topics: vec![topic], validate_only: false })[0].is_ok()
+        self.ask(CreateTopics { topics: vec![topic], validate_only: false }).remove(0).map(drop)
     }
 
     pub(crate) fn commit(&mut self, group_id: &str, topic: &str, partitions: i32, metadata: usize) -> bool {
@@ -138,7 +142,7 @@ impl Node {
         })
     }
 
-    fn batch(
+    pub(crate) fn batch(
         &self,
         topic: &str,
         partition: i32,

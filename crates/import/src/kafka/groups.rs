@@ -223,7 +223,7 @@ fn groups_of_copy(shard: &Shard) -> Vec<(String, Positions)> {
     let positions = |id: &str| match shard.groups().share(id) {
         Some(group) => {
             let starts =
-                group.partitions().iter().map(|(at, partition)| (*at, (partition.start(), String::new())));
+                group.partitions().iter().map(|(at, partition)| (at, (partition.start(), String::new())));
             Positions { is_share: true, offsets: starts.collect() }
         }
         None => {

@@ -101,7 +101,7 @@ pub(super) fn of_group<'a>(shard: &'a Shard, group_id: &str) -> Vec<PartitionLag
         share.is_some() && !shard.catalog().group_config(group_id).share().is_read_committed;
     let position = |at: TopicPartition, log: &Partition| {
         if let Some(group) = share {
-            let state = group.partitions().get(&at);
+            let state = group.partitions().get(at);
             let position =
                 state.and_then(|state| Some((Some(state.start().0), state.lag(log.high_watermark())?)));
             return position.unwrap_or((None, 0));
@@ -145,7 +145,7 @@ fn topics_of<'a>(shard: &'a Shard, group_id: &str) -> BTreeMap<&'a str, &'a Topi
     let mut ids: Vec<_> = shard.offsets().fetch_all(group_id, false).map(|(at, _)| at.topic).collect();
     let id_of = |name: &str| Some(catalog.topic_named(name)?.id);
     if let Some(group) = groups.share(group_id) {
-        ids.extend(group.partitions().keys().map(|at| at.topic));
+        ids.extend(group.partitions().topics());
     } else if let Some(group) = groups.streams(group_id) {
         let inputs =
             group.members().flat_map(|thread| group.input_partitions(&thread.target, false, catalog));

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Words of PromQL, and the names that Prometheus adds.
 const BUILT_IN: &str = "absent and by changes histogram_quantile increase instance job max max_over_time min min_over_time \
-    namespace offset on predict_linear rate service sum time unless up";
+    namespace offset on predict_linear rate service sum time unless up without";
 
 /// Metrics with their labels.
 type Families<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;

@@ -18,7 +18,7 @@ pub(crate) fn explain(error: &TopicError) -> (ErrorCode, String) {
         TopicError::BadAssignment(_) => ErrorCode::INVALID_REPLICA_ASSIGNMENT,
         TopicError::BadConfig(error) => config_code(error),
         TopicError::BadRequest(_) => ErrorCode::INVALID_REQUEST,
-        TopicError::NoMemory | TopicError::TooManyPartitions(_) => ErrorCode::POLICY_VIOLATION,
+        TopicError::NoMemory(_) | TopicError::TooManyPartitions(_) => ErrorCode::POLICY_VIOLATION,
         TopicError::DeletionDisabled => ErrorCode::TOPIC_DELETION_DISABLED,
     };
     (code, error.to_string())

@@ -95,7 +95,7 @@ fn find<'a>(
     let topic =
         shard.catalog().topic(at.topic).ok_or((ErrorCode::UNKNOWN_TOPIC_ID, "there is no such topic"))?;
     let log = shard.partitions().get(at).ok_or(unknown("the topic has no such partition"))?;
-    let state = shard.groups().share(group_id).and_then(|group| group.partitions().get(&at));
+    let state = shard.groups().share(group_id).and_then(|group| group.partitions().get(at));
     Ok((
         &topic.name,
         log,

@@ -22,7 +22,7 @@ impl Groups {
 
     /// The share groups that read a partition, each with its start offset.
     pub(crate) fn share_starts_in(&self, at: TopicPartition) -> impl Iterator<Item = (&str, Offset)> {
-        let start = move |id| Some((id, self.share(id)?.partitions().get(&at)?.start()));
+        let start = move |id| Some((id, self.share(id)?.partitions().get(at)?.start()));
         self.share_topics.groups_of(at.topic).filter_map(start)
     }
 
@@ -107,7 +107,7 @@ impl Groups {
         let proposal = if !is_reset {
             let group = self.share(&group_id).ok_or(ShareOffsetsError::UnknownGroup)?;
             starts
-                .retain(|(at, _)| group.partitions().get(at).is_some_and(|one| one.start() == Offset::NONE));
+                .retain(|(at, _)| group.partitions().get(*at).is_some_and(|one| one.start() == Offset::NONE));
             group.initialize(starts)
         } else if group_id.is_empty() || self.groups.contains_key(&group_id) {
             self.empty_share_group(&group_id)?.initialize(starts)

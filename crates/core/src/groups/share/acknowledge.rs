@@ -25,7 +25,7 @@ impl ShareGroup {
             // The acknowledgements follow in the same record, and replace the releases of their offsets.
             let is_own = |lock: &Lock| lock.member_id == command.member_id;
             changes.extend(
-                self.partitions.iter().map(|(at, partition)| (*at, partition.release(&config, is_own))),
+                self.partitions.iter().map(|(at, partition)| (at, partition.release(&config, is_own))),
             );
         }
         let renewed = Lock { member_id: command.member_id.clone(), deadline: self.lock_deadline(turn) };
@@ -35,8 +35,7 @@ impl ShareGroup {
             if !is_well_formed(list) {
                 return Err(refused(AcknowledgeError::Malformed));
             }
-            let partition =
-                self.partitions.get_mut(&at).filter(|partition| partition.start() != Offset::NONE);
+            let partition = self.partitions.get_mut(at).filter(|partition| partition.start() != Offset::NONE);
             let partition = partition.ok_or(refused(AcknowledgeError::UnknownPartition))?;
             let states = new_states(partition, list, &command.member_id, &config);
             for range in states.map_err(|error| Rejection::by("G-120", error, Facts::None))? {
@@ -53,7 +52,7 @@ impl ShareGroup {
     }
 
     pub(in crate::groups) fn archive_dead_letters(&self, command: &ArchiveDeadLetters, turn: &mut Turn) {
-        let Some(partition) = self.partitions.get(&command.partition) else { return };
+        let Some(partition) = self.partitions.get(command.partition) else { return };
         let states = command.ranges.iter().flat_map(|range| partition.states(offsets_of(range)));
         let archiving = states.filter(|(_, delivery)| delivery.state.is_archiving());
         let ranges = archiving

@@ -16,8 +16,7 @@ impl ShareGroup {
         let mut acquisition = Acquisition { config, limits: command.limits, count: 0, changes: Vec::new() };
         let mut partitions = Vec::new();
         let reply = command.partitions.iter().map(|read| {
-            let partition =
-                self.partitions.get_mut(&read.partition).filter(|one| one.start() != Offset::NONE);
+            let partition = self.partitions.get_mut(read.partition).filter(|one| one.start() != Offset::NONE);
             let Some(partition) = partition else { return Vec::new() };
             let ranges = acquisition.choose(partition, read);
             let acquired: Vec<_> = ranges

@@ -1,7 +1,7 @@
 //! ShareGroupHeartbeat: a member joins, stays or leaves (G-100 to G-102).
 
 use super::command::ShareHeartbeat;
-use super::{PARTITION_BYTES, ShareGroup, assignor, member_bytes};
+use super::{ShareGroup, assignor, initialized_bytes, member_bytes};
 use crate::catalog::{Catalog, Topic};
 use crate::groups::command::consumer::MemberStatus;
 use crate::groups::membership::MembershipError;
@@ -54,7 +54,7 @@ impl ShareGroup {
             assignment,
         };
         let added_bytes = member_bytes(&member).saturating_sub(old.map_or(0, member_bytes))
-            + record.initialized.len() * PARTITION_BYTES;
+            + initialized_bytes(&record.initialized);
         record.members.extend((old != Some(&member)).then_some(member));
         Ok(Proposal { reply, record: (record != self.unchanged()).then(|| record.into()), added_bytes })
     }
@@ -120,7 +120,7 @@ impl ShareGroup {
         for topic in names.into_iter().filter_map(|name| catalog.topic_named(name)) {
             // Every record of an added partition was written after the group began to read the topic (G-102).
             let start = if self.has_topic(topic.id) { Offset(0) } else { Offset::NONE };
-            let new = partitions_of(topic).filter(|at| !self.partitions.contains_key(at));
+            let new = partitions_of(topic).filter(|at| self.partitions.get(*at).is_none());
             record.initialized.extend(new.map(|at| (at, start)));
         }
         if !record.initialized.is_empty() {

@@ -11,7 +11,7 @@ impl ShareGroup {
             self.targets.keys().all(|member_id| self.members.contains_key(member_id)),
             "{id} has a target for a member that has left"
         );
-        for (at, partition) in &self.partitions {
+        for (at, partition) in self.partitions.iter() {
             for range in partition.in_flight() {
                 let state = range.delivery.state;
                 debug_check!(

@@ -19,11 +19,18 @@ use ottla_types::record::{Delivery, DeliveryRange, PartitionDeliveries, RecordSt
 use ottla_types::{Millis, Offset};
 use rangemap::RangeMap;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 /// The progress of a share group in one partition.
 #[derive(Debug)]
 pub struct SharePartition {
     start: Offset,
+    /// Absent in an idle partition, which then takes little memory.
+    in_flight: Option<Box<InFlight>>,
+}
+
+#[derive(Debug, Default)]
+struct InFlight {
     /// The records from the start offset on. An offset that is absent is available and was never delivered.
     deliveries: RangeMap<Offset, Delivery>,
     /// A lock counts only while its records are acquired: a step sets it before the log accepts the acquisition.
@@ -36,12 +43,22 @@ pub(super) struct Lock {
     pub(super) deadline: Millis,
 }
 
+static NOTHING_IN_FLIGHT: LazyLock<InFlight> = LazyLock::new(InFlight::default);
+
 /// The lock of records that were acquired before a restart.
 static LOST_LOCK: Lock = Lock { member_id: String::new(), deadline: Millis(0) };
 
 impl SharePartition {
     pub(super) fn new(start: Offset) -> SharePartition {
-        SharePartition { start, deliveries: RangeMap::new(), locks: RangeMap::new() }
+        SharePartition { start, in_flight: None }
+    }
+
+    fn deliveries(&self) -> &RangeMap<Offset, Delivery> {
+        &self.in_flight.as_deref().unwrap_or(&NOTHING_IN_FLIGHT).deliveries
+    }
+
+    fn locks(&self) -> &RangeMap<Offset, Lock> {
+        &self.in_flight.as_deref().unwrap_or(&NOTHING_IN_FLIGHT).locks
     }
 
     /// The first offset whose delivery is not complete; -1 until the first fetch.
@@ -51,22 +68,22 @@ impl SharePartition {
 
     /// The offset after the last one that was delivered.
     pub fn end(&self) -> Offset {
-        self.deliveries.last_range_value().map_or(self.start, |(offsets, _)| offsets.end)
+        self.deliveries().last_range_value().map_or(self.start, |(offsets, _)| offsets.end)
     }
 
     /// The states of the records between the start and the end.
     pub fn in_flight(&self) -> impl Iterator<Item = DeliveryRange> {
-        self.deliveries.iter().map(|(offsets, delivery)| range(offsets.clone(), *delivery))
+        self.deliveries().iter().map(|(offsets, delivery)| range(offsets.clone(), *delivery))
     }
 
     pub(super) fn range_count(&self) -> usize {
-        self.deliveries.len()
+        self.deliveries().len()
     }
 
     /// The same, split by lock: acquired records have their holder and the steady time at which the lock expires.
     pub fn in_flight_with_locks(&self) -> impl Iterator<Item = (DeliveryRange, Option<(&str, Millis)>)> {
-        self.deliveries.iter().flat_map(|(offsets, &delivery)| {
-            pieces(&self.locks, offsets.clone()).map(move |(offsets, lock)| {
+        self.deliveries().iter().flat_map(|(offsets, &delivery)| {
+            pieces(self.locks(), offsets.clone()).map(move |(offsets, lock)| {
                 let lock = lock.filter(|_| delivery.state == RecordState::Acquired);
                 (range(offsets, delivery), lock.map(|lock| (&*lock.member_id, lock.deadline)))
             })
@@ -75,7 +92,7 @@ impl SharePartition {
 
     /// The number of offsets below the high watermark whose delivery is not complete; none without a start (G-140).
     pub fn lag(&self, high_watermark: Offset) -> Option<i64> {
-        let complete = self.deliveries.iter().filter(|(_, delivery)| delivery.state.is_complete());
+        let complete = self.deliveries().iter().filter(|(_, delivery)| delivery.state.is_complete());
         let complete: i64 = complete.map(|(offsets, _)| length(offsets)).sum();
         (self.start != Offset::NONE).then(|| (high_watermark.0 - self.start.0 - complete).max(0))
     }
@@ -114,7 +131,7 @@ impl SharePartition {
 
     /// The states of those of these offsets that are not below the start.
     pub(super) fn states(&self, offsets: Range<Offset>) -> impl Iterator<Item = (Range<Offset>, Delivery)> {
-        let pieces = pieces(&self.deliveries, offsets.start.max(self.start)..offsets.end);
+        let pieces = pieces(self.deliveries(), offsets.start.max(self.start)..offsets.end);
         pieces.map(|(offsets, delivery)| (offsets, delivery.copied().unwrap_or_default()))
     }
 
@@ -126,15 +143,15 @@ impl SharePartition {
     }
 
     pub(super) fn lock_of(&self, offset: Offset) -> Option<&Lock> {
-        self.locks.get(&offset)
+        self.locks().get(&offset)
     }
 
     pub(super) fn is_locked_by(&self, offsets: Range<Offset>, member_id: &str) -> bool {
-        pieces(&self.locks, offsets).all(|(_, lock)| lock.is_some_and(|lock| lock.member_id == member_id))
+        pieces(self.locks(), offsets).all(|(_, lock)| lock.is_some_and(|lock| lock.member_id == member_id))
     }
 
     pub(super) fn lock(&mut self, range: &DeliveryRange, lock: &Lock) {
-        self.locks.insert(offsets_of(range), lock.clone());
+        self.in_flight.get_or_insert_default().locks.insert(offsets_of(range), lock.clone());
     }
 
     pub(super) fn lock_deadlines(&self) -> impl Iterator<Item = Millis> {
@@ -150,29 +167,34 @@ impl SharePartition {
     }
 
     fn acquired(&self) -> impl Iterator<Item = (Range<Offset>, i16, &Lock)> {
-        let acquired = self.deliveries.iter().filter(|(_, delivery)| delivery.state == RecordState::Acquired);
+        let acquired =
+            self.deliveries().iter().filter(|(_, delivery)| delivery.state == RecordState::Acquired);
         acquired.flat_map(|(offsets, delivery)| {
-            pieces(&self.locks, offsets.clone())
+            pieces(self.locks(), offsets.clone())
                 .map(|(offsets, lock)| (offsets, delivery.count, lock.unwrap_or(&LOST_LOCK)))
         })
     }
 
     /// Of two ranges with the same offset, the later one counts.
     pub(super) fn apply(&mut self, update: &PartitionDeliveries) {
+        let InFlight { deliveries, locks } = &mut **self.in_flight.get_or_insert_default();
         for range in update.ranges.iter().filter(|range| range.first <= range.last) {
-            self.deliveries.insert(offsets_of(range), range.delivery);
+            deliveries.insert(offsets_of(range), range.delivery);
             if range.delivery.state != RecordState::Acquired {
-                self.locks.remove(offsets_of(range));
+                locks.remove(offsets_of(range));
             }
         }
         self.start = self.start.max(update.start);
-        while let Some((offsets, delivery)) = self.deliveries.get_key_value(&self.start)
+        while let Some((offsets, delivery)) = deliveries.get_key_value(&self.start)
             && delivery.state.is_complete()
         {
             self.start = offsets.end;
         }
-        self.deliveries.remove(Offset(i64::MIN)..self.start);
-        self.locks.remove(Offset(i64::MIN)..self.start);
+        deliveries.remove(Offset(i64::MIN)..self.start);
+        locks.remove(Offset(i64::MIN)..self.start);
+        if deliveries.is_empty() && locks.is_empty() {
+            self.in_flight = None;
+        }
     }
 }
 

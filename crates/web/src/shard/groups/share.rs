@@ -150,7 +150,7 @@ type PartitionWithLog<'a> = (String, i32, &'a SharePartition, &'a Partition);
 
 fn with_logs<'a>(shard: &'a Shard, group: &'a ShareGroup) -> impl Iterator<Item = PartitionWithLog<'a>> {
     group.partitions().iter().filter_map(|(at, state)| {
-        Some((name_of(shard, *at)?, at.partition, state, shard.partitions().get(*at)?))
+        Some((name_of(shard, at)?, at.partition, state, shard.partitions().get(at)?))
     })
 }
 
