@@ -36,7 +36,7 @@ pub use context::findings::Diagnosis;
 pub use context::{Context, ContextOptions, Memory, Placement};
 pub use direct::{DirectError, Record};
 pub use host::randomness::Randomness;
-pub use limits::{LARGEST_BATCH, Limits};
+pub use limits::{BatchCeiling, LARGEST_BATCH, Limits};
 pub use observe::loggers::{AUDIT_TARGET, LogLevels, Loggers};
 pub use observe::metrics::{
     ApiMetrics, Counter, CrossZoneMetrics, JobMetrics, Level, ListenerMetrics, MaintenanceMetrics, Metrics,

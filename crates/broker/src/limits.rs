@@ -1,14 +1,16 @@
 //! The limits of clients: bytes, connections and time.
 
+mod batch_ceiling;
 mod frame_bounds;
+pub(crate) mod placeholder;
 
+pub use batch_ceiling::{BatchCeiling, LARGEST_BATCH};
+
+pub(crate) use batch_ceiling::largest_batch_in;
 pub(crate) use frame_bounds::{FrameBounds, SMALLEST_REQUEST};
 
 use ottla_core::config::Settings;
 use std::time::Duration;
-
-/// The size of the largest batch, in bytes. A batch is in memory twice for a moment.
-pub const LARGEST_BATCH: u64 = 32 << 20;
 
 /// The limits of clients. Names in backquotes are Kafka's configuration keys.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,6 +12,7 @@ use super::common::config_rows::{
 use super::common::packed_rows::RowPacker;
 use super::common::topic_error;
 use super::{AnswerError, OnReplica, Outcome};
+use crate::BatchCeiling;
 use crate::context::Context;
 use crate::security::authorizer::Rights;
 use crate::session::Session;
@@ -41,6 +42,8 @@ type Own = BTreeMap<String, String>;
 struct Detail {
     synonyms: bool,
     documentation: bool,
+    /// The documentation says if a size limit cannot be honored.
+    ceiling: BatchCeiling,
 }
 
 /// Needs DESCRIBE_CONFIGS on each topic or group, and on the cluster for the broker's configuration (S-336).
@@ -95,7 +98,9 @@ pub(crate) async fn answer(
         resources.iter().map(|one| (one.resource_type, one.resource_name.clone())).collect();
     let owns = ctx.rows().scan(by_keys(names, own, own_bytes)).await?;
     let layers = ctx.host.read(|shard, _| Layers::of(shard)).await?;
-    let detail = Detail { synonyms: request.include_synonyms, documentation: request.include_documentation };
+    let ceiling = BatchCeiling::new(ctx.limits.max_request_bytes, Some(ctx.reader.largest_record()));
+    let detail =
+        Detail { synonyms: request.include_synonyms, documentation: request.include_documentation, ceiling };
     let mut results =
         RowPacker::new(ctx, version, |results| DescribeConfigsResponse { results, ..Default::default() });
     for (resource, own) in resources.into_iter().zip(owns) {
@@ -239,6 +244,7 @@ fn config(row: Row, detail: Detail) -> DescribeConfigsResourceResult {
             ..Default::default()
         };
     }
+    let documentation = detail.documentation.then(|| documentation(&row, detail.ceiling));
     let synonyms = row.synonyms.into_iter().filter(|_| detail.synonyms);
     // Passwords are never shown.
     let is_sensitive = row.kind == Kind::Password;
@@ -258,7 +264,14 @@ fn config(row: Row, detail: Detail) -> DescribeConfigsResourceResult {
             })
             .collect(),
         config_type: row.wire_type,
-        documentation: detail.documentation.then(|| Text::from_static(row.doc)),
+        documentation,
         ..Default::default()
+    }
+}
+
+fn documentation(row: &Row, ceiling: BatchCeiling) -> Text {
+    match row.value.as_deref().and_then(|value| ceiling.warning(&row.name, value)) {
+        Some(warning) => format!("{}. Warning: {warning}", row.doc).into(),
+        None => Text::from_static(row.doc),
     }
 }

@@ -24,7 +24,8 @@ use super::common::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
 use crate::context::{Context, to_topic_id};
 use crate::host::{BatchRule, NoRoom, ProduceOutcome, SequencePlace};
-use crate::limits::LARGEST_BATCH;
+use crate::limits::largest_batch_in;
+use crate::limits::placeholder::is_placeholder;
 use crate::quota::{self, QuotaKind};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -288,11 +289,9 @@ struct BatchChecks {
 
 /// The longest name of a topic, in bytes.
 const MAX_NAME_BYTES: usize = 249;
-/// The maximum overhead of a batch's log record.
-const BATCH_OVERHEAD: u64 = 512;
 
 fn largest_batch(ctx: &Context) -> u64 {
-    ctx.reader.largest_record().saturating_sub(BATCH_OVERHEAD).min(LARGEST_BATCH)
+    largest_batch_in(ctx.reader.largest_record())
 }
 
 impl BatchChecks {
@@ -370,6 +369,10 @@ impl BatchChecks {
         if self.bad_acks {
             let reason = Box::new(Reason(Some("T-50"), "acks must be 0, 1 or -1"));
             return Err(BatchRefusal { reason: Some(reason), ..ErrorCode::INVALID_REQUIRED_ACKS.into() });
+        }
+        if records.is_some_and(is_placeholder) {
+            let why = "the request with this batch is larger than the broker's socket.request.max.bytes";
+            return Err(BatchRefusal::new(ErrorCode::MESSAGE_TOO_LARGE, why));
         }
         let checked = check::check(records, self.version, rule, now)?;
         if checked.payload.len() as u64 > self.largest {

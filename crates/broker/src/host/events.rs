@@ -1,8 +1,10 @@
 //! The lines of the broker's log that say what happened to topics, groups, transactions and old records.
 
+use crate::BatchCeiling;
 use crate::observe::log_limit::LogLimit;
-use ottla_core::catalog::BrokerConfigs;
-use ottla_core::{NoMemory, Shard};
+use ottla_core::Shard;
+use ottla_core::catalog::{BrokerConfigs, Topic};
+use ottla_store::Log;
 use ottla_types::record::{
     CatalogRecord, GroupRecord, LogRecord, LogStartMoved, PartitionRecord, Permit, TransactionRecord,
 };
@@ -23,6 +25,7 @@ pub(super) struct EventLog {
     retention: LogLimit,
     unread_retention: LogLimit,
     no_memory: LogLimit,
+    size_limits: LogLimit,
     memory_refusals: u64,
 }
 
@@ -61,6 +64,42 @@ impl EventLog {
         }
     }
 
+    /// Warns of each size limit for batches that cannot be honored. Call this at the start.
+    pub(super) fn check_size_limits(&self, shard: &Shard, log: &Log) {
+        self.check_size_limit(shard, log, None);
+        shard.catalog().topics().for_each(|topic| self.check_size_limit(shard, log, Some(topic)));
+    }
+
+    /// The same for what a record has configured, after it has been applied.
+    pub(super) fn check_configured(&self, shard: &Shard, log: &Log, record: &CatalogRecord) {
+        let id = match record {
+            CatalogRecord::TopicCreated(created) => created.id,
+            CatalogRecord::TopicConfigured(configured) => configured.id,
+            CatalogRecord::BrokerConfigured(_) => return self.check_size_limit(shard, log, None),
+            _ => return,
+        };
+        shard
+            .catalog()
+            .topic(id)
+            .into_iter()
+            .for_each(|topic| self.check_size_limit(shard, log, Some(topic)));
+    }
+
+    /// Without a topic, checks the broker's default.
+    fn check_size_limit(&self, shard: &Shard, log: &Log, topic: Option<&Topic>) {
+        let settings = shard.catalog().settings();
+        let (key, value) = match topic {
+            Some(topic) => ("max.message.bytes", topic.configs.get("max.message.bytes").cloned()),
+            None => ("message.max.bytes", settings.value("message.max.bytes")),
+        };
+        let Some(value) = value else { return };
+        let ceiling = BatchCeiling::new(settings.io.max_request_bytes, Some(log.reader().largest_record()));
+        if let Some(warning) = ceiling.warning(key, &value) {
+            let topic = topic.map(|topic| topic.name.as_str());
+            limited(&self.size_limits, |suppressed| warn!(target: TARGET, topic, suppressed, "{warning}"));
+        }
+    }
+
     /// Logs a warning if the last step rejected new state for lack of memory.
     pub(super) fn log_memory_refusal(&mut self, shard: &Shard) {
         if std::mem::replace(&mut self.memory_refusals, shard.memory_refusals()) == shard.memory_refusals() {
@@ -68,13 +107,8 @@ impl EventLog {
         }
         limited(&self.no_memory, |suppressed| {
             let limit_bytes = shard.catalog().settings().memory.state;
-            warn!(
-                target: TARGET,
-                used = ?shard.state_bytes(),
-                limit_bytes,
-                suppressed,
-                "new state was rejected: {NoMemory}"
-            );
+            let used = shard.state_bytes();
+            warn!(target: TARGET, ?used, limit_bytes, suppressed, "new state was rejected: {}", used.cause());
         });
     }
 

@@ -146,6 +146,9 @@ pub(super) fn prepare(
         refused: false,
         failed: false,
     };
+    if !machine.is_offline {
+        machine.events.check_size_limits(&machine.shard, &machine.log);
+    }
     machine.begin(now(), options.cluster_id);
     let workers = Arc::clone(&machine.rewriter.workers);
     let leader = Leader::new(mailbox, machine.shard.shared(), workers, machine.log.caller_writer());
@@ -423,6 +426,9 @@ impl Machine {
                     self.log_start_end = at.end;
                 }
                 self.shard.apply(record_position(at), record);
+                if let LogRecord::Catalog(record) = record {
+                    self.events.check_configured(&self.shard, &self.log, record);
+                }
                 self.witness.appended(record, at.end);
                 self.housekeeping.applied(record);
                 self.metrics.appended(record);

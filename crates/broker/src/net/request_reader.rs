@@ -1,10 +1,13 @@
 //! Reads requests from a socket: the length first, then only as many bytes as the request has paid for.
 
+mod oversized;
+
 use super::request_budget::{RequestBudget, RequestCharge};
 use super::takeover::Takeover;
 use crate::Limits;
 use crate::limits::{FrameBounds, SMALLEST_REQUEST};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use oversized::{LARGEST_OVERSIZED, Skimmer};
 use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
@@ -65,6 +68,10 @@ fn unnotified_end(read: io::Result<usize>) -> io::Result<usize> {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(0),
         read => read,
     }
+}
+
+fn over_limit(announced: i32, most: usize) -> ReadError {
+    ReadError::BadLength(announced, format!("over socket.request.max.bytes ({most})"))
 }
 
 /// Abandons a read when the takeover begins. That loses nothing, because all bytes go into the reader's buffer.
@@ -171,7 +178,12 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
     /// Reads the remainder of a large request.
     pub(crate) async fn rest(mut self) -> (Self, Result<NextRequest, ReadError>) {
         let takeover = std::mem::take(&mut self.takeover);
-        let result = unless_begun(&takeover, pin!(self.further_steps())).await;
+        let is_oversized = self.is_oversized();
+        let mut result = unless_begun(&takeover, pin!(self.further_steps())).await;
+        // The next role cannot resume a request whose beginning has been discarded.
+        if is_oversized && matches!(result, Err(ReadError::Takeover)) {
+            result = Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
+        }
         self.takeover = takeover;
         (self, result)
     }
@@ -179,12 +191,16 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
     async fn first_step(&mut self) -> Result<NextRequest, ReadError> {
         self.first_byte().await?;
         self.fill(PREFIX, PREFIX).await?;
+        if self.is_oversized() {
+            // The API decides whether the length is refused, but the refusal does not wait long for it.
+            let _ = timeout(PRESSED_STALL, self.read_to(PREFIX + SMALLEST_REQUEST, PREFIX)).await;
+        }
         let size = self.checked_size()?;
         let first = size.min(FIRST_STEP_BYTES);
         self.budget.admit(&mut self.charge, first + OVERHEAD_BYTES).await;
         self.paid = first;
         self.fill(PREFIX + first, PREFIX + size).await?;
-        if first == size {
+        if first == size && !self.is_oversized() {
             return Ok(NextRequest::Whole(self.take(size)));
         }
         Ok(NextRequest::Large(Bytes::copy_from_slice(&self.buffer[PREFIX..PREFIX + SMALLEST_REQUEST])))
@@ -192,6 +208,10 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
 
     async fn further_steps(&mut self) -> Result<NextRequest, ReadError> {
         let size = self.checked_size()?;
+        if self.is_oversized() {
+            // Boxed, so that this rare case does not enlarge every read.
+            return Box::pin(Skimmer::new(self, size).read()).await.map(NextRequest::Whole);
+        }
         // If the whole request is paid at once, its buffer is allocated once and nothing is copied.
         if self.budget.try_pay(&mut self.charge, size - self.paid) {
             self.paid = size;
@@ -243,6 +263,12 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         }
     }
 
+    /// Whether the length prefix is over `socket.request.max.bytes`, but a Produce request may still be read.
+    fn is_oversized(&self) -> bool {
+        let size = (&self.buffer[..]).get_u32() as usize;
+        size > self.limits.max_request_bytes && size <= LARGEST_OVERSIZED.min(self.bounds.largest())
+    }
+
     /// The length prefix, if it is legal.
     fn checked_size(&self) -> Result<usize, ReadError> {
         let announced = (&self.buffer[..]).get_i32();
@@ -251,6 +277,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
         let why = match usize::try_from(announced) {
             Err(_) => "negative".to_owned(),
             Ok(size) if size < least => format!("too small for a request header ({least} bytes)"),
+            Ok(size) if self.is_oversized() && oversized::is_produce(&self.buffer) => return Ok(size),
             Ok(size) if size > most && self.buffer.starts_with(&[HANDSHAKE_RECORD, 3]) => {
                 "the start of a TLS handshake, but this listener does not use TLS: check security.protocol"
                     .to_owned()
@@ -258,7 +285,7 @@ impl<R: AsyncRead + Unpin> RequestReader<R> {
             Ok(size) if size > most && most < self.limits.max_request_bytes => {
                 format!("over sasl.server.max.receive.size ({most}), and the client is not authenticated")
             }
-            Ok(size) if size > most => format!("over socket.request.max.bytes ({most})"),
+            Ok(size) if size > most => return Err(over_limit(announced, most)),
             Ok(size) => return Ok(size),
         };
         Err(ReadError::BadLength(announced, why))

@@ -402,3 +402,19 @@ async fn a_fetch_does_not_wait_for_more_than_its_response_can_hold() {
     let response = tokio::time::timeout(std::time::Duration::from_secs(120), peer.call(&request, 12)).await;
     assert!((1..15).contains(&batches(&only(response.unwrap())).len()));
 }
+
+#[tokio::test]
+async fn every_version_of_an_oversized_produce_gets_an_error_and_the_connection_goes_on() {
+    let limits = ottla_broker::Limits { max_request_bytes: 10_000, ..Default::default() };
+    let server = crate::api::world::broker_with_limits(&[], limits).await;
+    let mut peer = Peer::connect(&server).await;
+    let id = create(&mut peer, &[]).await;
+    for (version, offset) in (3..=13).zip(0..) {
+        for count in [500, 20_000] {
+            let refused = produce(&mut peer, version, id, records(count, Compression::None)).await;
+            assert_eq!(ErrorCode(refused.error_code), ErrorCode::MESSAGE_TOO_LARGE, "version {version}");
+        }
+        let stored = produce(&mut peer, version, id, records(1, Compression::None)).await;
+        assert_eq!((stored.error_code, stored.base_offset), (0, offset), "version {version}");
+    }
+}

@@ -216,6 +216,7 @@ impl Config {
             true => self.all || setting.source != "default",
             false => self.names.contains(&setting.name),
         });
+        Resource::Broker(id).warn_of(&settings);
         configs::print(&settings, json, out)
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::failure::{Failure, refused};
 use crate::output::out::Out;
+use crate::output::terminal::say;
 use ottla_admin::configs::{self, ConfigResourceType};
 use ottla_client::{Client, Node};
 use ottla_core::config::{TOPIC_KEYS, broker_key, broker_keys, group_keys};
@@ -26,6 +27,8 @@ pub(super) struct Setting {
     pub(super) value: Option<String>,
     pub(super) source: &'static str,
     read_only: bool,
+    /// Why the value does not apply in full.
+    warning: Option<String>,
 }
 
 impl fmt::Display for Resource<'_> {
@@ -54,17 +57,36 @@ impl Resource<'_> {
     /// Every key, sorted by name.
     pub(super) async fn describe(self, client: &Client) -> Result<Vec<Setting>, Failure> {
         let (node, resource_type, resource_name) = self.address();
-        let request = configs::describe(resource_type, &resource_name);
+        let mut request = configs::describe(resource_type, &resource_name);
+        request.include_documentation = true;
         let mut result = client.call(node, request).await?.results.pop().unwrap_or_default();
         refused(result.error_code, "DescribeConfigs", || self.to_string(), result.error_message.as_deref())?;
         result.configs.sort_by(|a, b| a.name.cmp(&b.name));
         let settings = result.configs.iter().map(|config| Setting {
+            warning: config
+                .documentation
+                .as_deref()
+                .and_then(|text| Some(text.split_once(". Warning: ")?.1.to_owned())),
             name: config.name.to_string(),
             value: config.value.as_deref().map(str::to_owned),
             source: configs::source_name(config.config_source),
             read_only: config.read_only,
         });
         Ok(settings.collect())
+    }
+
+    /// Prints the broker's warnings about the settings.
+    pub(super) fn warn_of(self, settings: &[Setting]) {
+        for warning in settings.iter().filter_map(|setting| setting.warning.as_ref()) {
+            say(format!("{self}: {warning}"));
+        }
+    }
+
+    /// The same after a change that has set these keys. The user need not be allowed to read the settings.
+    pub(super) async fn warn_after_change(self, client: &Client, set: &[(String, String)]) {
+        if set.iter().any(|(key, _)| key == "max.message.bytes" || key == "message.max.bytes") {
+            self.warn_of(&self.describe(client).await.unwrap_or_default());
+        }
     }
 
     /// As `describe`, but fails if one of `names` is not a key.
@@ -113,7 +135,9 @@ impl Resource<'_> {
             || self.to_string(),
             result.error_message.as_deref(),
         )
-        .map_err(|failure| self.suggest_key(failure, changes.map(|(name, _)| name)))
+        .map_err(|failure| self.suggest_key(failure, changes.map(|(name, _)| name)))?;
+        self.warn_after_change(client, set).await;
+        Ok(())
     }
 
     /// Adds a similar key to a refusal, if one of `keys` is unknown.
@@ -148,7 +172,7 @@ impl Resource<'_> {
 }
 
 pub(super) fn print(settings: &[Setting], json: bool, out: &mut Out) -> Result<(), Failure> {
-    let object = |Setting { name, value, source, read_only }: &Setting| {
+    let object = |Setting { name, value, source, read_only, .. }: &Setting| {
         let dynamic = !read_only;
         json!({ "name": name, "value": value, "source": source, "dynamic": dynamic })
     };

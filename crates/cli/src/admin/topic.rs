@@ -192,6 +192,7 @@ impl Create {
             let keys = self.config.iter().map(|(key, _)| key);
             let created = create(client, topic, self.if_not_exists).await;
             let created = created.map_err(|failure| Resource::Topic(name).suggest_key(failure, keys))?;
+            Resource::Topic(name).warn_after_change(client, &self.config).await;
             Ok((created, if created { "created" } else { "already exists" }))
         };
         change_each(&self.names, "created", create_one, json, out).await
@@ -232,6 +233,7 @@ impl Describe {
         let mut objects = Vec::new();
         for (index, topic) in self.selection.resolve(client).await?.iter().enumerate() {
             let mut settings = Resource::Topic(&topic.name).describe(client).await?;
+            Resource::Topic(&topic.name).warn_of(&settings);
             settings.retain(|setting| self.all || setting.source == "topic");
             if json {
                 objects.push(described(topic, &settings));

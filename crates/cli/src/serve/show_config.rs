@@ -81,7 +81,10 @@ impl ShowConfig {
             }
             checked => checked.map_err(|error| Failure::new(in_one_line(error)))?,
         }
-        let all = self.rows(&config, &config.settings().map_err(refused)?);
+        let settings = config.settings().map_err(refused)?;
+        let all = self.rows(&config, &settings);
+        let ceiling = ottla_broker::BatchCeiling::new(settings.io.max_request_bytes, None);
+        all.iter().filter_map(|row| ceiling.warning(&row.name, &row.value)).for_each(say);
         let mut rows: Vec<&KeyRow> = all.iter().filter(|row| row.name.contains(&self.name)).collect();
         if rows.is_empty()
             && let Some(nearest) = all.iter().min_by_key(|row| strsim::levenshtein(&row.name, &self.name))

@@ -4,12 +4,16 @@ use crate::faults::binary::{LONG, Ottla, data};
 use crate::faults::work;
 use ottla_client::{Client, Node};
 use ottla_wire::ErrorCode;
+use ottla_wire::batch::{BatchBuilder, NewRecord};
+use ottla_wire::codec::Compression;
 use ottla_wire::messages::create_topics_request::CreatableTopic;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use ottla_wire::messages::{CreateTopicsRequest, DeleteGroupsRequest, OffsetCommitRequest};
+use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use ottla_wire::messages::{CreateTopicsRequest, DeleteGroupsRequest, OffsetCommitRequest, ProduceRequest};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
+use std::process::Command;
 
 const SMALLEST_LIMIT: u64 = 128 << 20;
 const PARTITIONS: i32 = 100;
@@ -122,6 +126,59 @@ async fn each_of_kafkas_limits_of_requests_gives_a_broker_that_answers() {
         let (_folder, data) = data();
         assert_works(&start(&data, &[], settings)).await;
     }
+}
+
+/// A Produce request with one record of each size, for the partitions of `large` in order.
+async fn records_of(client: &Client, sizes: &[usize]) -> ProduceRequest {
+    let partition = |(index, size): (i32, &usize)| {
+        let mut builder = BatchBuilder::new(Compression::None);
+        builder.push(&NewRecord { timestamp: 1, key: None, value: Some(&vec![7; *size]), headers: &[] });
+        PartitionProduceData { index, records: Some(builder.build().unwrap().into()), ..Default::default() }
+    };
+    let topic = TopicProduceData {
+        name: "large".into(),
+        topic_id: client.ready_topic("large", false).await.unwrap().id,
+        partition_data: (0..).zip(sizes).map(partition).collect(),
+        ..Default::default()
+    };
+    ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data: vec![topic], ..Default::default() }
+}
+
+#[tokio::test]
+async fn a_batch_over_the_limit_of_requests_is_refused_alone_and_the_limit_is_reported() {
+    let (_folder, data) = data();
+    let ottla = start(&data, &[], &["ottla.memory.limit.bytes=128MiB", "message.max.bytes=50000000"]);
+    let client = work::client(&ottla.address, LONG).await.unwrap();
+    create(&client, ["large".to_owned()].into_iter(), 3).await;
+    let (stored, refused) = (ErrorCode::NONE, ErrorCode::MESSAGE_TOO_LARGE);
+    for (sizes, expected) in [
+        ([100, 20_000_000, 100], [stored, refused, stored]),
+        ([5_000_000, 5_000_000, 100], [stored, refused, stored]),
+        ([100, 100, 49_000_000], [stored, stored, refused]),
+    ] {
+        let response = client.call(Node::Any, records_of(&client, &sizes).await).await.unwrap();
+        let codes = response.responses[0].partition_responses.iter().map(|one| ErrorCode(one.error_code));
+        assert_eq!(Vec::from_iter(codes), expected, "{sizes:?}");
+    }
+    assert!(ottla.peak() <= SMALLEST_LIMIT, "{} MiB", ottla.peak() >> 20);
+
+    let warning = "is 50000000, but batches above 8388608 bytes get MESSAGE_TOO_LARGE";
+    for arguments in [
+        &["topic", "describe", "large", "-b", &ottla.address][..],
+        &["topic", "alter", "large", "--config", "max.message.bytes=50000000", "-b", &ottla.address],
+        &[
+            "config",
+            "--changed",
+            "--set",
+            "ottla.memory.limit.bytes=128MiB",
+            "--set",
+            "message.max.bytes=50000000",
+        ],
+    ] {
+        let output = Command::new(env!("CARGO_BIN_EXE_ottla")).args(arguments).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stderr).contains(warning), "{arguments:?}: {output:?}");
+    }
+    assert!(ottla.stop().said.contains(&format!("message.max.bytes {warning}")));
 }
 
 /// Opens connections, and returns those that the broker serves.
