@@ -143,6 +143,11 @@ impl Security {
         Some((user, login.password.bytes()))
     }
 
+    /// Whether the client proves who it is, with a login or a certificate.
+    pub fn authenticates(&self) -> bool {
+        self.login.is_some() || self.tls.as_ref().is_some_and(|tls| tls.client_auth_cert_resolver.has_certs())
+    }
+
     /// SASL's name of the mechanism of the login.
     pub fn mechanism(&self) -> Option<&'static str> {
         self.login.as_ref().map(Login::mechanism)

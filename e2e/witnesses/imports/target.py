@@ -58,7 +58,9 @@ class Target:
     def _start_broker(self, settings):
         # At another address it would be another node, and a cluster names its killed leader in Metadata for a while.
         self.port = self.port or free_port()
-        flags = [f"--set={key}={value}" for key, value in (AUTHORIZER | settings).items()]
+        # Some sources require a login, but the checks read the copy without one.
+        security = AUTHORIZER | {"ottla.security.off": "authentication"}
+        flags = [f"--set={key}={value}" for key, value in (security | settings).items()]
         flags += [f"--binary={self.run.binary}", f"--dir={self.run.folder}", f"--port={self.port}", "--custom-storage"]
         process = self._start(LAUNCHER, "launch", "ottla", *flags, "--", "--http=off")
         self.run.ottla_logs.append(process.log)

@@ -14,6 +14,7 @@ use crate::signals::stop_signal;
 use bytesize::ByteSize;
 use ottla_import::{ImportOptions, Mode, Output, ProgressBar, Verification, import_kafka};
 use ottla_node::{BadConfig, Config, Storage};
+use ottla_text::shell_word;
 use schemas::SchemaFlags;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
@@ -103,6 +104,7 @@ impl ImportKafka {
             true => failure.remedy("Check the source's address, and whether it requires TLS or a login."),
             false => failure,
         })?;
+        let has_login = client.options().security.authenticates();
         let verify = match self.verify {
             Depth::Ends => Verification::Ends,
             Depth::All => Verification::All,
@@ -116,7 +118,7 @@ impl ImportKafka {
         if self.output.is_json() {
             return Ok(out.json(&report::document(&outcome, self.dry_run))?);
         }
-        report::print(&outcome, (!self.dry_run).then(|| self.serve_command()).as_deref(), out)
+        report::print(&outcome, (!self.dry_run).then(|| self.serve_command()).as_deref(), has_login, out)
     }
 
     fn mode(&self) -> Mode {
@@ -170,8 +172,13 @@ impl ImportKafka {
     /// The command that serves the copy.
     fn serve_command(&self) -> String {
         let mut words = vec!["ottla serve".to_owned()];
-        words.extend(self.data.iter().map(|folder| format!("--data {}", folder.display())));
-        words.extend(self.bucket.iter().map(|bucket| format!("--bucket {bucket}{}", self.wal.text())));
+        words.extend(self.data.iter().map(|folder| format!("--data {}", shell_word(folder.display()))));
+        if let Some(bucket) = &self.bucket {
+            words.push(format!("--bucket {}{}", shell_word(bucket), self.wal.text()));
+            words.extend(
+                self.bucket_endpoint.iter().map(|url| format!("--bucket-endpoint {}", shell_word(url))),
+            );
+        }
         words.extend(self.archive.then(|| "--archive".to_owned()));
         words.join(" ")
     }

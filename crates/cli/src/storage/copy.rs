@@ -154,6 +154,11 @@ pub(super) fn extent(last_write: Option<Millis>) -> String {
     }
 }
 
+pub(super) fn working_copy_advice(folder: &Path) -> String {
+    let folder = shell_word(folder.display());
+    format!("this is a working copy; if it replaces the original, first run: ottla promote {folder}")
+}
+
 /// The last lines of a command that has made a directory to serve. `flags` follow `--data`, each after a blank.
 pub(super) fn print_start_advice(
     folder: &Path,
@@ -162,14 +167,11 @@ pub(super) fn print_start_advice(
     flags: &str,
     out: &mut Out,
 ) -> Result<(), Failure> {
-    let folder = shell_word(folder.display());
     let role = match purpose {
-        Purpose::WorkingCopy => {
-            format!("this is a working copy; if it replaces the original, first run: ottla promote {folder}")
-        }
+        Purpose::WorkingCopy => working_copy_advice(folder),
         _ => "this copy replaces the original, which must not run again".to_owned(),
     };
     out.line(role)?;
-    let command = format!("ottla serve --data {folder}{flags}");
+    let command = format!("ottla serve --data {}{flags}", shell_word(folder.display()));
     Ok(out.line(format!("copied {}; start with the original's settings and: {command}", ByteSize(bytes)))?)
 }

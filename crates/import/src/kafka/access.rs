@@ -6,6 +6,7 @@ use crate::failure::ImportFailure;
 use ottla_admin::{acls, quotas, users};
 use ottla_client::ClientError;
 use ottla_core::acls::CreateAcls;
+use ottla_core::config::{AUTHENTICATION, Authentication};
 use ottla_core::quotas::{AlterQuotas, QuotaChange};
 use ottla_types::acl::{Acl, Permission};
 use ottla_types::record::AclsChanged;
@@ -19,12 +20,22 @@ const ACLS_AT_ONCE: usize = 1000;
 
 impl Importer {
     pub(super) async fn copy_access(&mut self) -> Result<(), ImportFailure> {
+        self.require_authentication().await?;
         self.copy_acls().await?;
         self.copy_quotas().await?;
         let listed = self.list("the names of users", users::describe_all(), |found| found.error_code).await;
         let Some(response) = self.report.optional("the names of users", listed)? else { return Ok(()) };
         self.note_users_without_password(response.results.iter().map(|user| user.user.to_string()).collect())
             .await
+    }
+
+    /// If the source made the import authenticate, a broker must not serve the copy to anybody by accident.
+    async fn require_authentication(&self) -> Result<(), ImportFailure> {
+        if !self.source.client.options().security.authenticates() {
+            return Ok(());
+        }
+        let name = Authentication::SomeListeners.name();
+        self.target.protect([(AUTHENTICATION.to_owned(), name.to_owned())].into()).await
     }
 
     /// `names` are the users of the source.

@@ -11,6 +11,7 @@ use ottla_broker::host::Host;
 use ottla_core::Shard;
 use ottla_core::config::{Settings, list_items};
 use ottla_core::users::{AlterScram, ScramChange};
+use ottla_text::shell_word;
 use ottla_types::record::{ScramCredential, ScramMechanism};
 use std::collections::BTreeSet;
 
@@ -113,18 +114,21 @@ fn block_on<T: Send>(work: impl Future<Output = T> + Send) -> Option<T> {
 }
 
 fn advice(config: &Config, mechanism: &str) -> String {
-    let endpoint =
-        config.bucket_endpoint.as_ref().map_or_else(String::new, |url| format!(" --bucket-endpoint {url}"));
-    let wal = config.wal.as_ref().map_or_else(String::new, |url| format!(" --wal '{url}'"));
-    let (stopped, place) = match (&config.storage, &config.bucket) {
+    let flag = |name: &str, value: &Option<String>| {
+        value.as_ref().map_or_else(String::new, |value| format!(" --{name} {}", shell_word(value)))
+    };
+    let endpoint = flag("bucket-endpoint", &config.bucket_endpoint);
+    let wal = flag("wal", &config.wal) + &flag("wal-endpoint", &config.wal_endpoint);
+    let (stopped, place) = match (&config.storage, config.bucket.as_ref().map(shell_word)) {
         (Storage::Memory, _) => {
             return "add one with `ottla user add` through another listener, or also enable PLAIN".to_owned();
         }
         (_, Some(url)) if !config.archive => ("all nodes", format!("--bucket {url}{endpoint}{wal}")),
-        (Storage::Folder(folder), Some(url)) => {
-            ("the broker", format!("--data {} --archive --bucket {url}{endpoint}", folder.display()))
-        }
-        (Storage::Folder(folder), None) => ("the broker", format!("--data {}", folder.display())),
+        (Storage::Folder(folder), Some(url)) => (
+            "the broker",
+            format!("--data {} --archive --bucket {url}{endpoint}", shell_word(folder.display())),
+        ),
+        (Storage::Folder(folder), None) => ("the broker", format!("--data {}", shell_word(folder.display()))),
     };
     format!("stop {stopped} and run `ottla user add NAME --mechanism {mechanism} {place}`")
 }

@@ -70,3 +70,16 @@ fn offline_commands_need_no_security_settings_and_keep_the_stored_ones() {
     world.out("user add ann --data data", "secret\n");
     assert!(world.refusal("--data data").contains("requires authentication"));
 }
+
+#[test]
+fn an_import_that_had_to_log_in_is_not_served_without_authentication() {
+    let world = World::new();
+    world.out("user add ann --data source", "secret\n");
+    std::fs::write(world.path("password"), "secret").unwrap();
+    let source = world.serve(&format!("--data source {LOGIN}"));
+    let login = "--sasl-mechanism SCRAM-SHA-512 --sasl-user ann --sasl-password-file password";
+    let report = world.out(&format!("import kafka {} --data copy --finish {login}", source.address), "");
+    assert!(report.contains("start with the source's security settings and: ottla serve"), "{report}");
+    assert_eq!(way_forward(&world.refusal("--data copy")), "--set ottla.security.off=authentication");
+    world.serve(&format!("--data copy {LOGIN}")).stop();
+}

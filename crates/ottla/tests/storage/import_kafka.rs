@@ -211,7 +211,7 @@ fn a_truncated_source_and_a_new_topic_id_stop_the_import() {
     let mut step = Move::new("--data source", "--data copy");
     step.on_source("produce t", "0\n");
     step.on_source("produce other", "0\n");
-    step.world.out("backup earlier --data source", "");
+    step.world.out("restore source earlier", "");
     step.on_source("produce t", "lost\n");
     step.import("");
     step.source = step.world.serve("--data earlier");
@@ -273,7 +273,9 @@ fn settings_and_rights_follow_the_source_and_its_retention_is_kept() {
     step.on_source("topic delete removed", "");
     step.world.out("user add alice --data copy", "new secret\n");
     assert_eq!(step.import("--finish")["users_without_password"], json!([]));
-    let copy = step.world.serve(&format!("--data copy {RIGHTS}"));
+    // Users and ACLs suggest that the source required a login, which this one did not.
+    assert!(step.world.refusal(&format!("--data copy {RIGHTS}")).contains("requires authentication"));
+    let copy = step.world.serve(&format!("--data copy {RIGHTS} --set ottla.security.off=authentication"));
     assert_eq!(step.assert_same_records(&copy, "t"), 1);
     for line in [
         "topic list",

@@ -6,8 +6,14 @@ use bytesize::ByteSize;
 use ottla_import::{Contents, Report, TopicRow, Verification};
 use serde_json::{Value, json};
 
-/// `serve_command` is the command that starts a broker on the copy, or `None` for a dry run.
-pub(super) fn print(report: &Report, serve_command: Option<&str>, out: &mut Out) -> Result<(), Failure> {
+/// `serve_command` is the command that starts a broker on the copy, or `None` for a dry run. `has_login` says whether
+/// the import has authenticated to the source.
+pub(super) fn print(
+    report: &Report,
+    serve_command: Option<&str>,
+    has_login: bool,
+    out: &mut Out,
+) -> Result<(), Failure> {
     let contents = &report.contents;
     if serve_command.is_none() {
         let row = |row: &TopicRow| {
@@ -30,12 +36,13 @@ pub(super) fn print(report: &Report, serve_command: Option<&str>, out: &mut Out)
         None => {}
     }
     report.notes().into_iter().try_for_each(|note| out.line(note))?;
-    if contents.acls > 0 {
-        out.line("the ACLs only take effect if the broker sets authorizer.class.name")?;
-    }
     Ok(match serve_command {
         None => out.line("never copied: server.properties, passwords, delegation tokens, members of groups"),
-        Some(command) if report.is_finished => out.line(format!("finished; start with: {command}")),
+        Some(command) if report.is_finished => {
+            let is_secured = has_login || contents.acls > 0;
+            let settings = if is_secured { " the source's security settings and" } else { "" };
+            out.line(format!("finished; start with{settings}: {command}"))
+        }
         Some(_) => {
             out.line("run it again to catch up; to switch, stop the source's clients and add --finish")
         }

@@ -3,6 +3,7 @@
 use super::FolderArgument;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags, counted};
+use crate::storage::copy;
 use clap::Args;
 use ottla_salvage::{Folder, OffsetRange, OrphanTransaction, Remaining, write_folder};
 use ottla_types::TopicPartition;
@@ -41,6 +42,7 @@ impl Salvage {
             out.json(&as_json(&remaining, to.is_some()))?;
         } else {
             report(&folder, &remaining, out)?;
+            to.map_or(Ok(()), |to| out.line(copy::working_copy_advice(to)))?;
         }
         let lost = remaining.lost.values().flatten().map(|(from, to)| to - from + 1).sum::<i64>();
         let lost = counted(usize::try_from(lost).unwrap_or(usize::MAX), "offset");
