@@ -1,5 +1,5 @@
-//! The passwords that `ottla user add --if-changed` was last given. They are kept as salted hashes in a file of the data
-//! directory, so the record disappears together with the users.
+//! The passwords that `ottla user add --if-changed` was last given. They are kept as salted hashes in a file of the
+//! data directory, so the record disappears together with the users.
 
 use crate::failure::Failure;
 use ottla_auth::scram::{Credential, Mechanism, SALT_RANDOM_BYTES};
