@@ -101,6 +101,24 @@ fn a_stored_outbox_keeps_its_position_and_its_ids() {
 }
 
 #[test]
+fn a_stored_working_copy_keeps_holding_its_outbox() {
+    let storage = Storage::of_fixture(Medium::Folder, "level-12");
+    // The relay of a held outbox never connects.
+    let settings = [
+        "ottla.outbox.staged.url=postgres://ottla@127.0.0.1:1/shop",
+        "ottla.outbox.staged.principal=User:admin",
+    ];
+    let server = storage.serve(&Program::of_this_build(), &settings);
+    let held = || {
+        let list: Value = serde_json::from_str(&server.request("GET", "/api/v1/outboxes").1).unwrap();
+        let held = list["outboxes"].as_array().unwrap().iter().filter(|outbox| outbox["is_held"] == true);
+        Vec::from_iter(held.map(|outbox| outbox["name"].clone()))
+    };
+    wait_for("the relay", || !held().is_empty());
+    assert_eq!(held(), ["staged"]);
+}
+
+#[test]
 fn the_fixtures_have_every_kind_of_record_and_file() {
     let mut tags = BTreeSet::new();
     for fixture in fixture::names(Medium::Folder) {
