@@ -87,7 +87,10 @@ pub use prefetch::{Prefetch, Urgency, WantedRead};
 pub use range_cache::ReadCacheStats;
 pub use reader::LogReader;
 pub use recent::MemoryReservation;
-pub use recovery::{FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup};
+pub use recovery::{
+    FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup,
+    check_archive_is_idle,
+};
 pub use remote::{CopyBacklog, DataObjects, NextSlot, NodeKeys, NoticeId, Noticeboard, WriteWaiter};
 pub use restore::Restore;
 pub use runs::{

@@ -22,7 +22,7 @@ mod stopped;
 pub use bucket::{FollowStep, LogFollower};
 pub(crate) use bucket_scan::BucketScan;
 pub(crate) use identity::{read_identity, write_identity};
-pub use stopped::StoppedLog;
+pub use stopped::{StoppedLog, check_archive_is_idle};
 
 use crate::backup_end;
 use crate::blob::{BlobStore, FileBlobs};

@@ -63,6 +63,9 @@ pub(super) fn from_bucket(
     check_is_empty(target)?;
     let begun = Millis(now_ms());
     let Some((client, may_be_short)) = source.log()? else { return Ok(None) };
+    if purpose == Purpose::ArchiveReplacement {
+        ottla_store::check_archive_is_idle(&client)?;
+    }
     let copied = copy_log(&client, target, purpose).map_err(|failure| {
         match may_be_short && client.bucket.has_wal() {
             true => failure.also(

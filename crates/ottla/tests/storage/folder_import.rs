@@ -6,6 +6,7 @@ use ottla_store::{Callbacks, DiskMedium, Log, Options};
 use ottla_test_support::s3::Objects;
 use serde_json::Value;
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 const IMPORT: &str = "import folder data --bucket s3://events/new";
 const CLUSTER: &str = "--bucket s3://events/new";
@@ -166,6 +167,30 @@ fn an_archive_that_grows_during_the_import_is_refused() {
     *later.lock().unwrap() = std::mem::replace(&mut world.store.objects(), earlier);
     assert!(world.err(&format!("import folder s3://events/archive {CLUSTER}"), 1).contains("still writing"));
     assert!(objects(&world, "new/identity").is_empty());
+}
+
+#[test]
+fn an_archive_that_still_grows_is_not_resumed() {
+    let later = Arc::<Mutex<Objects>>::default();
+    let pending = Arc::clone(&later);
+    let last_request = Arc::new(Mutex::new(None::<Instant>));
+    let seen = Arc::clone(&last_request);
+    let world = World::with_store(move |request, store| {
+        // The command pauses for two seconds to watch the archive.
+        let previous = seen.lock().unwrap().replace(Instant::now());
+        if previous.is_some_and(|previous| previous.elapsed() >= Duration::from_secs(2)) {
+            store.objects().append(&mut pending.lock().unwrap());
+        }
+        store.answer(&request)
+    });
+    world.serve(ARCHIVED).stop();
+    let earlier = objects(&world, "");
+    world.serve(ARCHIVED).stop();
+    *later.lock().unwrap() = std::mem::replace(&mut world.store.objects(), earlier);
+    *last_request.lock().unwrap() = None;
+    let resume = "restore s3://events/archive resumed --resume";
+    assert!(world.err(resume, 1).contains("still writing"));
+    world.out(resume, "");
 }
 
 #[test]

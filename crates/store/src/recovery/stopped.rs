@@ -123,6 +123,17 @@ impl StoppedLog {
     }
 }
 
+/// Watches an archive for two seconds, before another directory continues it. Any other bucket passes.
+///
+/// # Errors
+/// The bucket fails, or the archive is damaged or grows.
+pub fn check_archive_is_idle(client: &Client) -> Result<(), OpenError> {
+    match BucketIdentity::read(client)? {
+        Some(found) if found.usage == Usage::Archive => StoppedLog::of_archive(client, &mut |_| {}).map(drop),
+        _ => Ok(()),
+    }
+}
+
 fn archive_identity(client: &Client) -> Result<BucketIdentity, OpenError> {
     match BucketIdentity::read(client)? {
         Some(found) if found.usage == Usage::Archive => Ok(found),
