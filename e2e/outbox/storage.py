@@ -144,14 +144,22 @@ def working_copy(world):
 
 
 def promoted_copy(world):
+    """It takes over the slot, unless what it replaces is a working copy."""
     world.begin()
     world.kill()
-    copy = world.folder / "copy"
-    world.offline("restore", world.folder / "data", copy)
+    staging, restored_staging, copy = (world.folder / name for name in ["staging", "restored-staging", "copy"])
+    for target in [staging, copy]:
+        world.offline("restore", world.folder / "data", target)
     world.db.sql(rows(1, 2))
-    world.storage = [f"--data={copy}"]
+    world.storage = [f"--data={staging}"]
     world.start("stopped", "this is a working copy")
     world.kill()
+    world.offline("restore", staging, restored_staging, "--promote")
+    world.storage = [f"--data={restored_staging}"]
+    world.start("stopped", "this is a working copy")
+    world.kill()
+
     world.offline("promote", copy)
+    world.storage = [f"--data={copy}"]
     world.start()
     world.expect([1, 2])

@@ -13,7 +13,7 @@ use crate::effect::Ticket;
 use crate::offsets::TopicOffsets;
 use bytes::Bytes;
 use ottla_types::record::{
-    LogRecord, OutboxPhase, OutboxRecord, OutboxStaged, OutboxState, OutboxUpdated, TransactionRecord,
+    LogRecord, OutboxRecord, OutboxStaged, OutboxState, OutboxUpdated, TransactionRecord,
 };
 use ottla_types::{ProducerEpoch, ProducerId, TopicPartition};
 use std::collections::{BTreeMap, VecDeque};
@@ -106,12 +106,11 @@ impl Outboxes {
         self.table.iter()
     }
 
-    /// The records that give each outbox the phase that `change` returns for it.
-    pub fn phase_changes(&self, change: fn(OutboxPhase) -> OutboxPhase) -> Vec<LogRecord> {
-        let changed =
-            self.table.iter().filter(|(_, outbox)| change(outbox.state.phase) != outbox.state.phase);
+    /// The records that make each outbox [held](ottla_types::record::OutboxPhase::held).
+    pub fn hold_all(&self) -> Vec<LogRecord> {
+        let changed = self.table.iter().filter(|(_, outbox)| outbox.state.phase.held() != outbox.state.phase);
         let record = |(name, outbox): (&String, &Outbox)| {
-            let state = OutboxState { phase: change(outbox.state.phase), ..outbox.state.clone() };
+            let state = OutboxState { phase: outbox.state.phase.held(), ..outbox.state.clone() };
             OutboxUpdated { name: name.clone(), state: Box::new(state), ids: Bytes::new() }.into()
         };
         changed.map(record).collect()

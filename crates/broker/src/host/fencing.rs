@@ -1,11 +1,11 @@
-//! Writes the records with which a copy of a log begins: they fence the original's clients (C-51), and hold or release
-//! its outboxes.
+//! Writes the records with which a copy of a log begins: they fence the original's clients (C-51), and hold its
+//! outboxes.
 
 use super::replica::record_position;
 use ottla_core::{FencedClients, RecordPosition, Shard};
 use ottla_store::{Log, OpenError, Origin, OriginMarks};
 use ottla_types::Millis;
-use ottla_types::record::{LogRecord, OutboxPhase};
+use ottla_types::record::LogRecord;
 use std::error::Error;
 use std::io;
 
@@ -31,9 +31,11 @@ pub fn adapt_to_origin<E>(
         return Ok(None);
     }
     let fenced = origin.may_lack_end().then(|| shard.fence_clients(now, nonce, append)).transpose()?;
-    let change = if origin.owns_resources() { OutboxPhase::released } else { OutboxPhase::held };
-    for record in shard.outboxes().phase_changes(change) {
-        shard.apply(append(&record)?, &record);
+    // No origin releases an outbox, because the directory that a copy replaces may be a working copy itself.
+    if !origin.owns_resources() {
+        for record in shard.outboxes().hold_all() {
+            shard.apply(append(&record)?, &record);
+        }
     }
     Ok(fenced)
 }

@@ -8,9 +8,10 @@ use std::path::PathBuf;
 
 /// Declare that a copy of a data directory replaces the original, which must not run again.
 ///
-/// The next broker on the directory takes over the original's outboxes and its archive. Unless you add --moved, it also
-/// aborts open transactions and makes groups rejoin, because clients may remember writes that the copy lacks. Use this
-/// command after you have rolled a directory back to a file system snapshot, too.
+/// The next broker on the directory takes over the original's archive and its outboxes, except those that are already
+/// held and need `ottla outbox resume`. Unless you add --moved, it also aborts open transactions and makes groups
+/// rejoin, because clients may remember writes that the copy lacks. Use this command after you have rolled a directory
+/// back to a file system snapshot, too.
 #[derive(clap::Args)]
 pub(crate) struct Promote {
     /// A working copy from `ottla restore`, or a copy that another program has made. No broker may be using it.

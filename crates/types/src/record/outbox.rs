@@ -110,7 +110,7 @@ impl OutboxPhase {
         }
     }
 
-    /// The phase once the copy has replaced its original.
+    /// The phase once the operator has resumed a held outbox.
     #[must_use]
     pub fn released(self) -> OutboxPhase {
         match self {
