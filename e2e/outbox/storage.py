@@ -125,7 +125,7 @@ def working_copy(world):
     world.storage = [f"--data={world.folder}/staging"]
     world.start("stopped", "this is a working copy")
     assert "keeps its slot" in world.ottla("outbox", "delete", "shop")
-    assert world.db.value("SELECT count(*) FROM outbox, pg_replication_slots") == "1"
+    assert world.db.value("SELECT count(*) FROM outbox, pg_replication_slots") == 1
     world.expect([1])
     world.kill()
 

@@ -189,7 +189,7 @@ fn an_archive_that_still_grows_is_not_resumed() {
     *later.lock().unwrap() = std::mem::replace(&mut world.store.objects(), earlier);
     *last_request.lock().unwrap() = None;
     let resume = "restore s3://events/archive resumed --resume";
-    assert!(world.err(resume, 1).contains("still writing"));
+    assert!(world.err(resume, 2).contains("still writing"));
     world.out(resume, "");
 }
 
