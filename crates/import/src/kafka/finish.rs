@@ -36,7 +36,12 @@ impl Importer {
                 "Copy each topic again, for example with --recopy {first}, or accept this with --force."
             )));
         }
-        self.check_essentials(force)?;
+        if !force && !self.report.missing.is_empty() {
+            // The refusal must name everything that --force would go without, which may include the groups.
+            let now = self.target.wall().await?;
+            self.copy_groups(OffsetRead::Changes, now).await?;
+            self.check_essentials(force)?;
+        }
         self.verify(depth).await?;
         let client = &self.source.client;
         let listed = client.retrying("the transactional ids", || transactions::list(client)).await;

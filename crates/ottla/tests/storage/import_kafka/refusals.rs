@@ -61,6 +61,15 @@ fn refused_acls_need_force() {
 }
 
 #[test]
+fn a_refusal_names_everything_that_force_would_go_without() {
+    let (step, relay) = Move::relayed(&format!("--memory {AUTHORIZER}"));
+    relay.refuse::<DescribeAclsRequest>(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, |_| true);
+    relay.refuse::<ListGroupsRequest>(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, |_| true);
+    let message = step.world.err(&step.line("--finish"), 1);
+    assert!(message.contains("the ACLs (") && message.contains("the groups ("), "{message}");
+}
+
+#[test]
 fn topics_and_schemas_that_the_user_may_not_see_must_be_left_out_explicitly() {
     let authorizer = "--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let mut step = Move::new(&format!("--data source {AUTHORIZER}"), "--data copy");
