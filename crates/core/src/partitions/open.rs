@@ -40,7 +40,8 @@ impl Holder {
 #[derive(Debug, Default)]
 pub(super) struct OpenTransactions {
     open: BTreeSet<(Offset, ProducerId)>,
-    /// First offset and marker offset of those that ended, until the marker is durable.
+    /// First offset and marker offset of those that ended, until the marker is durable. Only the first entry counts,
+    /// so a durable one may stay for as long as it is behind another.
     settling: BTreeSet<(Offset, Offset)>,
 }
 
@@ -58,9 +59,12 @@ impl OpenTransactions {
         self.open.remove(&(first, producer));
     }
 
-    /// Everything below `end` is durable.
+    /// Everything below `end` is durable. After a replay, this is called for each of the replayed markers, so it must
+    /// not visit them all.
     pub(super) fn settle(&mut self, end: Offset) {
-        self.settling.retain(|(_, marker)| *marker >= end);
+        while self.settling.first().is_some_and(|(_, marker)| *marker < end) {
+            self.settling.pop_first();
+        }
     }
 
     /// The first offset and the producer of each one that has not ended, by offset.
@@ -86,5 +90,35 @@ impl OpenTransactions {
             marker_offset: *marker_offset,
         });
         open.into_iter().chain(settling).min_by_key(|holder| holder.first_offset())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_transaction_holds_the_offset_and_takes_those_within_it_along() {
+        let mut transactions = OpenTransactions::default();
+        for (first, marker) in [(1, 2), (0, 3), (4, 5)] {
+            transactions.end(Offset(first), ProducerId(first), Offset(marker));
+        }
+        for (end, first) in [(3, Some(0)), (4, Some(4)), (6, None)] {
+            transactions.settle(Offset(end));
+            assert_eq!(transactions.first(), first.map(Offset));
+        }
+    }
+
+    /// With a pass over all of them in each step, this takes hours.
+    #[test]
+    fn a_million_replayed_transactions_settle_one_by_one() {
+        let mut transactions = OpenTransactions::default();
+        let firsts = (0..2_000_000).step_by(2).map(Offset);
+        firsts.clone().for_each(|first| transactions.end(first, ProducerId(1), first.plus(1)));
+        for first in firsts {
+            assert_eq!(transactions.first(), Some(first));
+            transactions.settle(first.plus(2));
+        }
+        assert_eq!(transactions.first(), None);
     }
 }
