@@ -86,7 +86,10 @@ def other_settings(world):
         assert "authorizer.class.name" in said and "Ottla serves" not in said
         leader.kill()
     print("   ", said.splitlines()[-1])
-    leader_of(Node(world, f"{BUCKET} --set ottla.cluster.settings.version=1"))
+    newer = f"{BUCKET} --set ottla.cluster.settings.version=1"
+    node = Node(world, newer)
+    assert node.process.wait(60) != 0 and "ottla.security.off=authorizer" in node.log.read_text()
+    leader_of(Node(world, f"{newer} --set ottla.security.off=authorizer"))
 
 
 CHECKS = {check.__name__: check for check in [start_under_load, http_during_outage, quiet_takeover, other_settings]}
