@@ -7,19 +7,23 @@
 use super::{InboundRequest, PREFIX, ReadError, RequestReader, STALL_STEP_BYTES};
 use crate::limits::placeholder;
 use bytes::{Buf, BufMut};
-use ottla_wire::ApiKey;
 use ottla_wire::batch::HEADER_SIZE;
+use ottla_wire::messages::ProduceRequest;
+use ottla_wire::{ApiKey, Message, Versions};
 use tokio::io::AsyncRead;
 
 /// No client sends more, and the first bytes of other protocols, such as HTTP, announce more.
 pub(super) const LARGEST_OVERSIZED: usize = 1 << 30;
 /// The room that the batches leave to the fields after them, as a fraction of the limit.
 const SPARE_FRACTION: usize = 256;
+/// The versions whose layout [`Skimmer`] knows. It can't use the decoder, which needs the whole frame in memory.
+const VERSIONS: Versions = Versions::new(3, 13);
+const _: () = assert!(VERSIONS.max == ProduceRequest::VERSIONS.max, "teach `Skimmer` the new version");
 
 /// Whether a frame begins like a Produce request of a version that [`Skimmer`] can read.
 pub(super) fn is_produce(frame: &[u8]) -> bool {
     let Some(mut head) = frame.get(PREFIX..PREFIX + 4) else { return false };
-    ApiKey(head.get_i16()) == ApiKey::PRODUCE && (3..=13).contains(&head.get_i16())
+    ApiKey(head.get_i16()) == ApiKey::PRODUCE && VERSIONS.contains(head.get_i16())
 }
 
 /// Copies the fields of a request from the reader into a smaller frame.
