@@ -36,6 +36,8 @@ const CACHE_BYTES: f64 = 64.0 * MIB;
 const SWEEPS_PER_SECOND: f64 = 1.0 / 30.0;
 /// With a WAL, each node reads from the bucket every 2 s, to learn whether it still can.
 const HEALTH_CHECKS_PER_SECOND: f64 = 0.5;
+/// Each node lists the keys of the others once a minute.
+const KEY_LISTINGS_PER_SECOND: f64 = 1.0 / 60.0;
 /// A merge must reduce the number of parts to a third, and a part holds at most 64 MiB.
 const MAX_MERGED_PART_BYTES: f64 = 64.0 * MIB / 3.0;
 const MERGE_READ_BYTES: f64 = 2.0 * MIB;
@@ -148,6 +150,7 @@ impl Load {
                     0.0
                 },
             ),
+            ("node keys", "list", nodes * KEY_LISTINGS_PER_SECOND),
             ("data objects", "put", objects),
             // In one zone, the consumers of a partition use the node of its producers, which has the object in memory.
             ("data objects, read in other zones", "get", objects * (nodes - nodes / zones.min(nodes))),
@@ -239,7 +242,8 @@ mod tests {
     #[test]
     fn with_a_wal_slots_cost_only_their_bundles_and_every_node_uploads_large_batches() {
         let idle = Load { has_wal: true, ..load(0.0, 3.0) };
-        assert_eq!((idle.requests().len(), rate("copy of the WAL", &idle)), (2, 1.0 / 3.0));
+        assert_eq!((idle.requests().len(), rate("copy of the WAL", &idle)), (3, 1.0 / 3.0));
+        assert_eq!(rate("node keys", &idle), 3.0 / 60.0);
         assert_eq!(rate("health checks", &idle), 1.5);
         for (request_bytes, objects) in [(16_384.0, 0.0), (1e6, 12.0)] {
             let load = Load { has_wal: true, request_bytes, ..load(50.0, 3.0) };
