@@ -91,7 +91,10 @@ pub use recovery::{
     FollowStep, LogFollower, OpenLog, RecoveryReport, ReplayItem, StoppedLog, TornGroup,
     check_archive_is_idle,
 };
-pub use remote::{CopyBacklog, DataObjects, NextSlot, NodeKeys, NoticeId, Noticeboard, WriteWaiter};
+pub use remote::{
+    CopyBacklog, DataObjects, NextSlot, NodeKeys, NoticeId, Noticeboard, WriteWaiter, check_home,
+    declare_moved,
+};
 pub use restore::Restore;
 pub use runs::{
     PartBatch, PartEnd, PartReport, PartScan, PartSlice, PartsScan, ReadRange, RunError, RunSummary,

@@ -18,7 +18,7 @@ pub use remaining::{LogSource, RemainingLog, remaining_log};
 pub use remains::BucketRemains;
 
 use crate::error::OpenError;
-use crate::remote::create_or_read;
+use crate::remote::{create_or_read, home_url};
 use ottla_bucket::{Client, SplitBucket, WalStore};
 use ottla_disk_format::slots::{Fence, LOG_FOLDER, Slot, WAL_KEY};
 use std::io;
@@ -116,7 +116,7 @@ impl Binding {
                 wal.url(),
                 self.url
             ))),
-            Some(owner) if must_own && owner != owner_name(bucket) => Err(OpenError::Wal(format!(
+            Some(owner) if must_own && owner != home_url(bucket) => Err(OpenError::Wal(format!(
                 "--wal {} belongs to {owner:?}, and this bucket is a copy of that one: only `ottla restore` \
                  can use the copy",
                 wal.url()
@@ -133,10 +133,6 @@ impl Binding {
         };
         Client { bucket: Arc::new(split), ..bucket.clone() }
     }
-}
-
-fn owner_name(bucket: &Client) -> &str {
-    bucket.bucket.url().trim_end_matches('/')
 }
 
 fn ask_wal<T>(
@@ -160,7 +156,7 @@ fn fence_bucket(
         return Ok(Fence::decode(&found));
     }
     // The namespace comes first, so that only the WAL of the winner has the id of the fence.
-    ask_wal(bucket, wal, || wal.create(new_id, owner_name(bucket)))?;
+    ask_wal(bucket, wal, || wal.create(new_id, home_url(bucket)))?;
     let own = Fence { wal_id: new_id };
     let found = Fence::decode(&create_or_read(bucket, &slot.key(), &own.encode())?);
     if found != Some(own) {

@@ -1,45 +1,75 @@
 //! `ottla promote`: the operator's word that a copy replaces its original.
 
+use super::bucket::client;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use ottla_store::DiskMedium;
+use ottla_text::shell_word;
 use serde_json::json;
-use std::path::PathBuf;
+use std::path::Path;
 
-/// Declare that a copy of a data directory replaces the original, which must not run again.
+/// Declare that a copy of a data directory or a bucket replaces the original, which must not run again.
 ///
-/// The next broker on the directory takes over the original's archive and its outboxes, except those that are already
+/// The next broker on the copy takes over the original's archive and its outboxes, except those that are already
 /// held and need `ottla outbox resume`. Unless you add --moved, it also aborts open transactions and makes groups
 /// rejoin, because clients may remember writes that the copy lacks. Use this command after you have rolled a directory
 /// back to a file system snapshot, too.
 #[derive(clap::Args)]
 pub(crate) struct Promote {
-    /// A working copy from `ottla restore`, or a copy that another program has made. No broker may be using it.
-    #[arg(value_name = "DIR")]
-    folder: PathBuf,
+    /// A working copy from `ottla restore`, or a directory or a cluster's bucket that another program has copied. No
+    /// broker may be using it.
+    #[arg(value_name = "COPY")]
+    place: String,
     /// The original was stopped before it was copied, so nothing is missing, and clients continue where they were.
     #[arg(long)]
     moved: bool,
+    /// Object store endpoint [default: AWS_ENDPOINT_URL_S3, GOOGLE_BASE_URL or AZURE_STORAGE_ENDPOINT, otherwise the
+    /// cloud provider's own]
+    #[arg(long, value_name = "URL", env = "OTTLA_BUCKET_ENDPOINT")]
+    bucket_endpoint: Option<String>,
     #[command(flatten)]
     output: OutputFlags,
 }
 
 impl Promote {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let folder = self.folder.display();
-        if let Ok(false) = self.folder.join("identity").try_exists() {
-            return Err(Failure::new(format!("{folder} is not an Ottla data directory")));
+        let place = &self.place;
+        match ottla_node::Config::check_path(Path::new(place)) {
+            Ok(()) => self.promote_folder()?,
+            Err(_) => self.promote_bucket()?,
         }
-        let promoted =
-            DiskMedium::open(&self.folder).and_then(|medium| ottla_store::promote(&medium, self.moved));
-        promoted.map_err(|error| Failure::new(error.to_string()))?;
         if self.output.is_json() {
-            return Ok(out.json(&json!({ "folder": folder.to_string(), "moved": self.moved }))?);
+            return Ok(out.json(&json!({ "folder": place, "moved": self.moved }))?);
         }
         let clients = match self.moved {
             true => "its clients continue where they were",
             false => "its next start aborts open transactions and makes groups rejoin",
         };
-        Ok(out.line(format!("{folder} replaces its original; {clients}"))?)
+        out.line(format!("{place} replaces its original; {clients}"))?;
+        Ok(out
+            .line("if it has already run as a working copy, its outboxes also need `ottla outbox resume`")?)
+    }
+
+    fn promote_folder(&self) -> Result<(), Failure> {
+        let folder = Path::new(&self.place);
+        if let Ok(false) = folder.join("identity").try_exists() {
+            return Err(Failure::new(format!("{} is not an Ottla data directory", self.place)));
+        }
+        let promoted = DiskMedium::open(folder).and_then(|medium| ottla_store::promote(&medium, self.moved));
+        promoted.map_err(|error| Failure::new(error.to_string()))
+    }
+
+    /// The objects of a running cluster were copied at different times, and only a restore verifies that they fit.
+    fn promote_bucket(&self) -> Result<(), Failure> {
+        if !self.moved {
+            return Err(Failure::usage("a bucket can only be promoted with --moved").remedy(format!(
+                "If the copy may lack the original's last writes, run `ottla restore {} DIRECTORY --promote`, and \
+                 `ottla import folder` into a new bucket.",
+                shell_word(&self.place)
+            )));
+        }
+        let bucket = client(&self.place, self.bucket_endpoint.as_deref())?;
+        ottla_store::declare_moved(&bucket)
+            .map_err(|error| Failure::new(error.to_string()).within(&self.place))
     }
 }

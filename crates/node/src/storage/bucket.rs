@@ -5,7 +5,7 @@ use crate::config::{BadConfig, Config};
 use crate::error::StartError;
 use ottla_bucket::{BucketWal, Client, Probe, WalKind, WalStore};
 use ottla_core::config::Settings;
-use ottla_store::{BucketOptions, OpenError, WalAccess, attach_wal};
+use ottla_store::{BucketOptions, OpenError, WalAccess, attach_wal, check_home};
 use std::io;
 use std::time::Duration;
 
@@ -58,10 +58,16 @@ fn client_with_wal(url: &str, config: &Config, access: Access) -> Result<Client,
     let wal = config.wal.as_ref().map(|url| open_wal(url, wal_endpoint, access)).transpose()?;
     let bucket = probed_client("--bucket", url, endpoint, access)?;
     let access = WalAccess::Write { new_id: u64::from_le_bytes(random()?) };
-    attach_wal(&bucket, wal.as_deref(), access).map_err(|error| match error {
+    let failed = |error| match error {
         OpenError::Bucket(error) => StartError::Bucket { url: url.to_owned(), source: error.into() },
         error => StartError::Data { place: url.to_owned(), source: error.into() },
-    })
+    };
+    let client = attach_wal(&bucket, wal.as_deref(), access).map_err(failed)?;
+    // An archive belongs to its directory, whose own marks say whether it is a copy.
+    if config.is_cluster() {
+        check_home(&bucket).map_err(failed)?;
+    }
+    Ok(client)
 }
 
 /// A second bucket is probed if the caller `may_write`. PostgreSQL is probed whenever its primary is looked for.

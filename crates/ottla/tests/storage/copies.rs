@@ -91,3 +91,27 @@ fn a_copy_takes_the_archive_only_once_it_is_promoted() {
     wait_until("the archive has the record", || world.store.objects().values().any(is_archived));
     assert_eq!(records(&world, &copy), "archived\ncontinued\n");
 }
+
+#[test]
+fn c_53_a_bucket_that_another_program_has_copied_is_served_only_once_it_is_declared() {
+    let world = World::new();
+    let broker = world.serve("--bucket s3://events/log");
+    produce(&world, &broker, "kept");
+    broker.stop();
+    let objects = world.store.objects().clone();
+    let copies = objects.into_iter().map(|(key, object)| (key.replacen("log/", "copy/", 1), object));
+    world.store.objects().extend(copies);
+
+    let refusal = world.refusal("--bucket s3://events/copy");
+    assert!(refusal.contains(r#"a copy of "s3://events/log""#), "{refusal}");
+    let advice = Vec::from_iter(refusal.split('`').skip(1).step_by(2));
+    let [promote, restore, import] = advice[..] else { panic!("{refusal}") };
+    world.shell(&format!("{restore}; {import} DIRECTORY --bucket s3://events/staging"));
+    assert_eq!(records(&world, &world.serve("--bucket s3://events/staging")), "kept\n");
+    assert_eq!(records(&world, &world.serve("--bucket s3://events/log/")), "kept\n");
+
+    assert!(world.err("promote s3://events/copy", 2).contains("only be promoted with --moved"));
+    assert!(world.err("promote s3://events/nothing --moved", 1).contains("s3://events/nothing"));
+    world.shell(promote);
+    assert_eq!(records(&world, &world.serve("--bucket s3://events/copy")), "kept\n");
+}

@@ -67,6 +67,11 @@ impl BucketIdentity {
         Ok(Some(BucketIdentity { identity, usage }))
     }
 
+    pub(crate) fn of_cluster(client: &Client) -> Result<BucketIdentity, OpenError> {
+        let found = BucketIdentity::read(client)?.filter(|found| found.usage == Usage::Log);
+        found.ok_or(OpenError::Refused("there is no cluster in the bucket: check the bucket name and prefix"))
+    }
+
     /// Returns the identity that the bucket has afterwards, which may be that of a faster node.
     pub(crate) fn create(self, client: &Client) -> Result<BucketIdentity, OpenError> {
         let bytes = [&self.identity.encode()[..], &[self.usage as u8]].concat().into();

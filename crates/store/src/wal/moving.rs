@@ -4,9 +4,7 @@
 use super::{Binding, ask_wal, create_or_read, fence_bucket};
 use crate::error::OpenError;
 use crate::recovery::BucketScan;
-use crate::remote::{
-    BucketIdentity, MAX_KEYS_PER_DELETE, Usage, bundle_stopped_log, bundled_end, list_slots,
-};
+use crate::remote::{BucketIdentity, MAX_KEYS_PER_DELETE, bundle_stopped_log, bundled_end, list_slots};
 use ottla_bucket::{Client, WalStore};
 use ottla_disk_format::slots::{BUNDLE_FOLDER, Fence, LOG_FOLDER, Slot, SlotObject, Timing, WAL_KEY};
 
@@ -35,7 +33,7 @@ pub fn add_wal(
         copied = copy_slots(bucket, &Binding::of_fence(bucket, wal, fence)?.client(bucket, wal), progress)?;
         // The bucket must stay a whole log without its slots (C-44). Bundles of an earlier WAL would have gaps.
         delete_folder(bucket, BUNDLE_FOLDER)?;
-        bundle_stopped_log(bucket, identity_of_cluster(bucket)?.identity.geometry, end)?;
+        bundle_stopped_log(bucket, BucketIdentity::of_cluster(bucket)?.identity.geometry, end)?;
         Binding::create(bucket, wal, fence)?;
     }
     delete_slots(bucket, has_groups)?;
@@ -99,7 +97,7 @@ fn end_of_stopped(client: &Client) -> Result<Slot, OpenError> {
     if let Some(slot) = fenced_slot(client)? {
         return Ok(slot);
     }
-    let mut scan = BucketScan::new(client, identity_of_cluster(client)?)?;
+    let mut scan = BucketScan::new(client, BucketIdentity::of_cluster(client)?)?;
     scan.replay_to_end(&mut drop)?;
     let end = scan.follower.slot();
     // It also gives a replica the time to succeed a leader that has just stopped, and the leader of another
@@ -111,11 +109,6 @@ fn end_of_stopped(client: &Client) -> Result<Slot, OpenError> {
     });
     scan.replay_to_end(&mut drop)?;
     if scan.follower.slot() == end { Ok(end) } else { Err(IS_RUNNING) }
-}
-
-pub(super) fn identity_of_cluster(client: &Client) -> Result<BucketIdentity, OpenError> {
-    let found = BucketIdentity::read(client)?.filter(|found| found.usage == Usage::Log);
-    found.ok_or(OpenError::Refused("there is no cluster in the bucket: check the bucket name and prefix"))
 }
 
 pub(super) fn copy_slots(

@@ -8,9 +8,7 @@
 //! recovery. Nothing in the WAL is changed.
 
 use super::create_or_read;
-use super::moving::{
-    IS_RUNNING, copy_slots, delete_folder, delete_slots, identity_of_cluster, is_fence, repaired_binding,
-};
+use super::moving::{IS_RUNNING, copy_slots, delete_folder, delete_slots, is_fence, repaired_binding};
 use super::remaining::{LogSource, RemainingLog, remaining_log};
 use crate::error::OpenError;
 use crate::recovery::BucketScan;
@@ -50,7 +48,7 @@ pub fn recover_wal<T>(
     progress: &(dyn Fn(u64) + Sync),
     continue_log: impl FnOnce() -> Result<T, OpenError>,
 ) -> Result<WalRecovery<T>, OpenError> {
-    let found = identity_of_cluster(bucket)?;
+    let found = BucketIdentity::of_cluster(bucket)?;
     if repaired_binding(bucket)?.is_none() {
         delete_folder(bucket, BUNDLE_FOLDER)?;
         return Ok(WalRecovery::NoWal);

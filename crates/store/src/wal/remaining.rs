@@ -1,11 +1,11 @@
 //! Finds the longest log that remains of a cluster whose WAL may be lost or outdated.
 
 use super::bundled_log::BundledLog;
-use super::moving::identity_of_cluster;
 use super::{Binding, HAS_NO_WAL, ask_wal};
 use crate::blob::BlobStore;
 use crate::error::OpenError;
 use crate::names::Listing;
+use crate::remote::BucketIdentity;
 use crate::remote::{
     BucketBlobs, RUNS_PER_EPOCH, check_claims, list_bundles, list_claims, list_slots, read_reached,
 };
@@ -39,7 +39,7 @@ pub struct RemainingLog {
 /// A store fails, or the bucket has no cluster with a WAL.
 pub fn remaining_log(bucket: &Client, wal: Option<&dyn WalStore>) -> Result<Option<RemainingLog>, OpenError> {
     let binding = Binding::read(bucket)?.ok_or(HAS_NO_WAL)?;
-    let identity = identity_of_cluster(bucket)?.identity;
+    let identity = BucketIdentity::of_cluster(bucket)?.identity;
     // In this order, the log of a cluster that runs reaches everything that was listed before it.
     let blobs = Listing::of(BucketBlobs::load(bucket, None)?.list()?);
     let snapshot = blobs.snapshots.last().copied().unwrap_or(0);

@@ -1,12 +1,12 @@
 //! Reads what a bucket has of a cluster whose log is lost altogether: its newest snapshot, and its runs.
 
-use super::moving::identity_of_cluster;
 use crate::blob::BlobStore;
 use crate::buffer::Pool;
 use crate::error::OpenError;
 use crate::names::Listing;
 use crate::read_ahead::ReadAhead;
 use crate::remote::BucketBlobs;
+use crate::remote::BucketIdentity;
 use crate::runs::{PartBatch, RunError, RunFiles, Runs, salvage_part};
 use crate::snapshot::find_newest;
 use ottla_bucket::Client;
@@ -27,7 +27,7 @@ impl BucketRemains {
     /// # Errors
     /// The bucket fails, or has no cluster.
     pub fn open(bucket: &Client, restore: &mut dyn FnMut(LogRecord)) -> Result<BucketRemains, OpenError> {
-        let identity = identity_of_cluster(bucket)?.identity;
+        let identity = BucketIdentity::of_cluster(bucket)?.identity;
         let blobs = Arc::new(BucketBlobs::load(bucket, None)?);
         let listing = Listing::of(blobs.list()?);
         if let Some(mut pieces) = find_newest(&*blobs, &identity, listing.snapshots.iter().copied())?.newest {
