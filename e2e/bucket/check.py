@@ -186,12 +186,12 @@ def data_objects(world):
 
 
 def level(world):
-    """A rolling upgrade. Data objects are written only after the operator has raised the level."""
-    old_version = "--set ottla.cluster.level.max=1"
+    """A rolling upgrade. The operator can raise the level only once all nodes support it."""
+    old_version = "--set ottla.cluster.level.max=11"
     nodes = start_cluster(world, f"--bucket {world.url} {old_version}")
     topic, command = Topic(world, nodes[0]), f"cluster level -o json -b {nodes[1].address}"
     for node in reversed(nodes):
-        world.ottla(f"{command} 2", fails=True)
+        world.ottla(f"{command} 12", fails=True)
         node.process.terminate()
         assert node.process.wait(30) == 0
         leader_of(*(other for other in nodes if other is not node))
@@ -199,19 +199,12 @@ def level(world):
         node.start()
         wait_until(lambda: sum(node.is_replica() for node in nodes) == 2, "two replicas have joined")
         topic.produce(node, 1, LARGE_RECORD_BYTES)
-        assert node.metric("ottla_uploaded_bytes_total") == 0
     [highest] = json.loads(world.ottla("config ottla.cluster.level.max -o json"))
-    assert json.loads(world.ottla(command)) == {"level": 1, "highest": int(highest["value"])}
-    world.ottla(f"{command} 2")
-    wait_until(lambda: json.loads(world.ottla(command))["level"] == 2, "the level is raised")
-
-    def produce_and_count_uploads():
-        topic.produce(nodes[0], 1, LARGE_RECORD_BYTES)
-        return nodes[0].metric("ottla_uploaded_bytes_total")
-
-    wait_until(produce_and_count_uploads, "a replica writes a data object")
+    assert json.loads(world.ottla(command)) == {"level": 11, "highest": int(highest["value"])}
+    world.ottla(f"{command} 12")
+    wait_until(lambda: json.loads(world.ottla(command))["level"] == 12, "the level is raised")
     topic.check(nodes[1])
-    world.ottla(f"{command} 1", fails=True)
+    world.ottla(f"{command} 11", fails=True)
     said = world.ottla(f"serve --listen 0 --http off --bucket {world.url} {old_version}", fails=True)
     assert "level" in said, said
     print("   ", said.splitlines()[-1])

@@ -35,18 +35,6 @@ def relay_moves_with_the_leader(world):
     assert world.status()["recoveries"] == 0
 
 
-def cluster_below_the_level(world):
-    world.use_bucket()
-    world.settings["ottla.cluster.level.max"] = 10
-    world.create_schema()
-    world.start("stopped", "ottla cluster level 11")
-    world.kill()
-    world.settings = {}
-    world.start("stopped", "ottla cluster level 11")
-    world.ottla("cluster", "level", "11")
-    world.await_state("streaming")
-
-
 def one_write_per_batch(world):
     world.use_bucket()
     world.settings["num.partitions"] = 6

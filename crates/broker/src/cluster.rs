@@ -33,7 +33,7 @@ use crate::security::listeners::{AdvertisedAddress, ServedListener};
 use leader::NodeAcceptor;
 use monitor::Monitor;
 use ottla_core::config::Settings;
-use ottla_core::nodes::{DeclareSettings, NODE_KEYS_LEVEL, RegisterNode};
+use ottla_core::nodes::{BASE_LEVEL, DeclareSettings, NODE_KEYS_LEVEL, RegisterNode};
 use ottla_store::LogReader;
 use ottla_types::record::{NodeAddress, SharedSettings};
 use std::io;
@@ -137,7 +137,7 @@ impl Membership {
     }
 
     /// Moves this node's partitions to the other nodes. Returns false if no node can take them, or if the leader is
-    /// unreachable or of an older version.
+    /// unreachable.
     pub(crate) async fn give_up_partitions(&self, host: &Host) -> bool {
         match self.role.leader_route() {
             None => self.announcer.announce_stop(host, self.node_id).await,
@@ -179,8 +179,15 @@ impl Entrant {
         if let Some((_, address)) = registration.listeners.first() {
             host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
         }
+        let (level, has_served) = (host.settings().level(), !host.settings().nodes().borrow().is_empty());
         let node_id = host.submit(registration).await.map_err(io::Error::other)?;
         let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
+        if has_served && level < BASE_LEVEL {
+            tracing::warn!(
+                "raised the cluster from level {level} to {BASE_LEVEL}, which cannot be undone; ottla.history.ms, \
+                 early acknowledgements, outboxes and the retention time of OffsetCommit requests now take effect"
+            );
+        }
         if host.settings().level() < NODE_KEYS_LEVEL {
             tracing::warn!(
                 "any process that can read the bucket can act as a node until you upgrade all nodes and run \

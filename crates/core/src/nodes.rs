@@ -30,24 +30,8 @@ use std::ops::Range;
 
 /// The level of a log that has no record of its level.
 pub const FIRST_LEVEL: i16 = 1;
-/// The level from which replicas write data objects and run jobs.
-pub const DATA_OBJECTS_LEVEL: i16 = 2;
-/// The level from which the log holds the settings that all nodes share, and the configuration of single brokers.
-pub const SETTINGS_LEVEL: i16 = 3;
-/// The level from which the log holds the schema registry.
-pub const REGISTRY_LEVEL: i16 = 4;
-/// The level from which the log holds imports, and the records of its history.
-pub const HISTORY_LEVEL: i16 = 5;
-/// The level from which the schema registry stores default metadata, compatibility groups and the like.
-pub const CONTRACTS_LEVEL: i16 = 6;
-/// The level from which all nodes exchange reports of their health, and vet a node before it joins.
-pub const HEALTH_LEVEL: i16 = 7;
-/// The level from which the log holds the retention time of an OffsetCommit.
-pub const OFFSET_RETENTION_LEVEL: i16 = 9;
-/// The level from which the log names a witness, without which no step is acknowledged early.
-pub const WITNESS_LEVEL: i16 = 10;
-/// The level from which the log holds the state of outboxes.
-pub const OUTBOX_LEVEL: i16 = 11;
+/// The lowest level at which a cluster runs. This version reads the lower ones, and raises them when it leads.
+pub const BASE_LEVEL: i16 = 11;
 /// The level from which a node is trusted only with a key of its own, which it has published in the bucket.
 pub const NODE_KEYS_LEVEL: i16 = 12;
 /// The highest level that this version can read.
@@ -73,7 +57,8 @@ pub struct RegisterNode {
     pub listeners: Vec<(String, NodeAddress)>,
     /// The address for other nodes, if the node leads. The previous leader then becomes absent.
     pub internal: Option<NodeAddress>,
-    /// The highest level that the node can read. The first node of a cluster raises the level to it.
+    /// The highest level that the node can read. The first node of a cluster raises the level to it, and any later
+    /// leader to at least [`BASE_LEVEL`].
     pub max_level: i16,
 }
 
@@ -99,8 +84,6 @@ pub enum LevelError {
     BelowCluster(i16),
     /// The node with this id is live, and has not said that it can read the level.
     AboveNode(i32),
-    /// The live node with this id has settings that would be rejected at [`SETTINGS_LEVEL`] and above.
-    Settings(i32, SettingsMismatch),
 }
 
 impl Display for LevelError {
@@ -112,7 +95,6 @@ impl Display for LevelError {
             LevelError::AboveNode(id) => {
                 write!(f, "node {id} does not support this level; upgrade or stop that node first")
             }
-            LevelError::Settings(id, mismatch) => write!(f, "node {id}: {mismatch}"),
         }
     }
 }
@@ -121,7 +103,7 @@ impl Display for LevelError {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ReserveObjects;
 
-/// The numbers; none below [`DATA_OBJECTS_LEVEL`], or if all numbers are used.
+/// The numbers; none if all numbers are used.
 pub type ReserveObjectsReply = Option<Range<u64>>;
 
 /// Permanently closes a block's numbers, except those in `remaining` (C-24).
@@ -168,7 +150,6 @@ pub struct Nodes {
     level: Option<i16>,
     /// The first unreserved data object number.
     next_object: u64,
-    /// Empty below [`SETTINGS_LEVEL`].
     accepted_settings: Vec<SharedSettings>,
     /// The highest level of each node that has registered with this leader. Volatile.
     max_levels: BTreeMap<i32, i16>,
@@ -184,11 +165,9 @@ impl Nodes {
         self.level.unwrap_or(FIRST_LEVEL)
     }
 
-    /// Whether a serving broker may write records of this level. A cluster's leader always registers before it serves.
-    /// With a log on disk, no other node has to read the records, even if the log was restored from a bucket and still
-    /// lists nodes.
-    pub fn allows(&self, level: i16) -> bool {
-        self.max_levels.is_empty() || self.level() >= level
+    /// The record that raises a log below [`BASE_LEVEL`], for a command that writes to it without registering.
+    pub fn raise_to_base_level(&self) -> Option<LogRecord> {
+        (self.level() < BASE_LEVEL).then(|| LevelRaised { level: BASE_LEVEL }.into())
     }
 
     /// The settings with which a node may serve and lead, for [`check_settings`].
@@ -230,7 +209,7 @@ impl Nodes {
             NodeCommand::UnregisterNode(UnregisterNode(address), ticket) => {
                 if let Some(node) = self.live().find(|node| node.address() == Some(&address)) {
                     out.append(absent(node));
-                    self.accept_settings(self.level(), self.live().filter(|other| other.id != node.id), out);
+                    self.accept_settings(self.live().filter(|other| other.id != node.id), out);
                 }
                 self.declared_settings.remove(&address);
                 out.reply(ticket, UnregisterNodeReply);
@@ -267,12 +246,8 @@ impl Nodes {
         {
             return Err(LevelError::AboveNode(node.id));
         }
-        if level >= SETTINGS_LEVEL {
-            self.check_live_settings()?;
-        }
         if !validate_only {
             out.append(LevelRaised { level });
-            self.accept_settings(level, self.live(), out);
         }
         Ok(())
     }
@@ -281,31 +256,18 @@ impl Nodes {
         self.declared_settings.get(node.address()?)
     }
 
-    /// Checks that live nodes with the same version of the settings have the same values.
-    fn check_live_settings(&self) -> Result<(), LevelError> {
-        let mut live: Vec<&Node> = self.live().collect();
-        // The leader's values count as those of the cluster.
-        live.sort_by_key(|node| node.internal.is_none());
-        let declared: Vec<_> = live.iter().map(|node| self.settings_of(node)).collect();
-        let accepted = shared_settings::next_accepted(&self.accepted_settings, &declared);
-        live.iter().zip(declared).try_for_each(|(node, settings)| {
-            let checked = settings.map_or(Ok(()), |settings| check_settings(&accepted, settings));
-            checked.map_err(|mismatch| LevelError::Settings(node.id, mismatch))
-        })
-    }
-
-    /// Records the settings for a cluster that has this level and these nodes after the current command.
-    fn accept_settings<'a>(&self, level: i16, live: impl Iterator<Item = &'a Node>, out: &mut Effects) {
+    /// Records the settings for a cluster that has these nodes after the current command.
+    fn accept_settings<'a>(&self, live: impl Iterator<Item = &'a Node>, out: &mut Effects) {
         let declared: Vec<_> = live.map(|node| self.settings_of(node)).collect();
         let versions = shared_settings::next_accepted(&self.accepted_settings, &declared);
-        if level >= SETTINGS_LEVEL && versions != self.accepted_settings {
+        if versions != self.accepted_settings {
             out.append(SettingsAccepted { versions });
         }
     }
 
     fn reserve_objects(&mut self, out: &mut Effects) -> ReserveObjectsReply {
         let numbers = self.next_object..self.next_object + OBJECTS_PER_BLOCK;
-        if self.level() < DATA_OBJECTS_LEVEL || numbers.end > ObjectAddress::NUMBERS {
+        if numbers.end > ObjectAddress::NUMBERS {
             return None;
         }
         out.append(ObjectsReserved { next: numbers.end });
@@ -318,7 +280,12 @@ impl Nodes {
         if max_level < self.level() {
             return Err(LevelError::BelowCluster(self.level()));
         }
-        let level = if self.table.is_empty() { max_level } else { self.level() };
+        // Unlike the operator's command, this doesn't wait for the other live nodes, because they may have crashed.
+        let level = match internal {
+            _ if self.table.is_empty() => max_level,
+            Some(_) => BASE_LEVEL.min(max_level),
+            None => self.level(),
+        };
         if level > self.level() {
             out.append(LevelRaised { level });
         }
@@ -330,7 +297,7 @@ impl Nodes {
         let (deposed, staying): (Vec<&Node>, Vec<&Node>) =
             others.partition(|other| other.internal.is_some() && node.internal.is_some());
         deposed.into_iter().for_each(|leader| out.append(absent(leader)));
-        self.accept_settings(level, staying.into_iter().chain([&node]), out);
+        self.accept_settings(staying.into_iter().chain([&node]), out);
         let id = node.id;
         if known != Some(&node) {
             out.append(node);

@@ -16,7 +16,6 @@ pub use command::{
 
 use crate::catalog::Catalog;
 use crate::groups::Groups;
-use crate::nodes::Nodes;
 use crate::reach::Reach;
 use crate::topic_index::{TopicIndex, all_partitions};
 use crate::transactions::Transactions;
@@ -64,7 +63,6 @@ pub(crate) struct Others<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) transactions: &'a Transactions,
     pub(crate) groups: &'a mut Groups,
-    pub(crate) nodes: &'a Nodes,
     /// Wall time, for the records of commits.
     pub(crate) wall: Millis,
 }

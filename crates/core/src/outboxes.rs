@@ -63,8 +63,6 @@ pub type OutboxReply = Result<(ProducerId, ProducerEpoch), OutboxError>;
 /// Why a command of a relay was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutboxError {
-    /// The cluster is below [`crate::nodes::OUTBOX_LEVEL`].
-    LevelTooLow,
     /// The transaction was aborted or lacks a batch, or its transactional id has expired.
     Interrupted,
     /// The stored state has no room for the ids or offsets.

@@ -40,7 +40,6 @@ pub use subject::{Version, VersionChoice, Visibility};
 pub use view::RegistryCounts;
 
 use crate::effect::Effects;
-use crate::nodes::{CONTRACTS_LEVEL, Nodes, REGISTRY_LEVEL};
 use ottla_types::record::{Contract, SchemaDigest, StoredSchema, SubjectSettings};
 use ottla_types::registry::{SchemaGuid, SchemaId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,20 +77,19 @@ struct SchemaContext {
 }
 
 impl Schemas {
-    /// Judges a command and replies to it. It refuses what a node of the cluster may be unable to read.
-    pub(crate) fn step(&self, command: RegistryCommand, nodes: &Nodes, out: &mut Effects) {
-        let level = if nodes.allows(REGISTRY_LEVEL) { Ok(()) } else { Err(RegistryRefusal::ClusterLevel) };
+    /// Judges a command and replies to it.
+    pub(crate) fn step(&self, command: RegistryCommand, out: &mut Effects) {
         match command {
             RegistryCommand::RegisterSchema(command, ticket) => {
-                let reply = level.and_then(|()| self.register(*command.0, out));
+                let reply = self.register(*command.0, out);
                 out.reply(ticket, reply);
             }
             RegistryCommand::DeleteVersions(command, ticket) => {
-                let reply = level.and_then(|()| self.delete(&command, out));
+                let reply = self.delete(&command, out);
                 out.reply(ticket, reply);
             }
             RegistryCommand::ConfigureSubject(command, ticket) => {
-                let reply = level.and_then(|()| self.configure(command, nodes.allows(CONTRACTS_LEVEL), out));
+                let reply = self.configure(command, out);
                 out.reply(ticket, reply);
             }
         }

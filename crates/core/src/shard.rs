@@ -23,7 +23,7 @@ use crate::groups::Groups;
 use crate::import::{self, Import};
 use crate::input::Input;
 use crate::memory::{Baseline, StateBytes};
-use crate::nodes::{HISTORY_LEVEL, Nodes};
+use crate::nodes::Nodes;
 use crate::offsets::Offsets;
 use crate::outboxes::Outboxes;
 use crate::partitions::{Partition, Partitions, TailPlan};
@@ -129,9 +129,9 @@ impl Shard {
         (change >= CLOCK_STEP).then_some(change)
     }
 
-    /// How long a deleted topic is kept; none without `ottla.history.ms`, or if the level of the cluster is too low.
+    /// How long a deleted topic is kept; none without `ottla.history.ms`.
     pub fn undelete_window(&self) -> Option<Millis> {
-        self.catalog.settings().history.filter(|_| self.nodes.allows(HISTORY_LEVEL))
+        self.catalog.settings().history
     }
 
     /// Wall time at the time of a step.
@@ -223,8 +223,8 @@ impl Shard {
             }
             Input::Offsets(command) => {
                 let wall = self.wall(now);
-                let Shard { catalog, transactions, groups, nodes, .. } = self;
-                let others = offsets::Others { catalog, transactions, groups, nodes, wall };
+                let Shard { catalog, transactions, groups, .. } = self;
+                let others = offsets::Others { catalog, transactions, groups, wall };
                 self.offsets.step(now, command, others, out);
             }
             Input::Outboxes(command) => self.step_outbox(now, command, out),
@@ -244,7 +244,7 @@ impl Shard {
             }
             Input::Quotas(command) => self.quotas.step(command, out),
             Input::Nodes(command) => self.nodes.step(command, self.catalog.settings().node_id, out),
-            Input::Registry(command) => self.registry.step(command, &self.nodes, out),
+            Input::Registry(command) => self.registry.step(command, out),
             Input::DelegationTokens(command) => {
                 let wall = self.wall(now);
                 self.delegation_tokens.step(wall, command, self.catalog.settings(), out);

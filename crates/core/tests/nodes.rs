@@ -3,11 +3,11 @@
 
 use ottla_core::config::Settings;
 use ottla_core::nodes::{
-    CloseObjects, FIRST_LEVEL, LevelError, MAX_LEVEL, RaiseLevel, RegisterNode, ReserveObjects,
-    UnregisterNode,
+    BASE_LEVEL, CloseObjects, DeclareSettings, LevelError, MAX_LEVEL, RaiseLevel, RegisterNode,
+    ReserveObjects, UnregisterNode,
 };
 use ottla_core::{Command, Effect, Effects, RecordPosition, Shard, Ticket, TicketId};
-use ottla_types::record::{Node, NodeAddress};
+use ottla_types::record::{Node, NodeAddress, SharedSettings};
 use ottla_types::{LogPosition, Millis};
 
 fn address(port: u16) -> NodeAddress {
@@ -101,12 +101,11 @@ fn a_new_node_takes_the_place_of_an_absent_one_in_its_zone() {
 #[test]
 fn c_37_the_level_is_raised_only_when_every_live_node_can_read_it() {
     let shard = &mut Shard::new(Settings::default());
-    let old = |port, leads| RegisterNode { max_level: FIRST_LEVEL, ..registration(port, leads) };
-    let raise = RaiseLevel { level: 2, validate_only: false };
+    let old = |port, leads| RegisterNode { max_level: BASE_LEVEL, ..registration(port, leads) };
+    let raise = RaiseLevel { level: MAX_LEVEL, validate_only: false };
     let first = submit(shard, old(10, true)).unwrap();
     let second = submit(shard, registration(20, false)).unwrap();
     assert_eq!(submit(shard, raise), Err(LevelError::AboveNode(first)));
-    assert_eq!(submit(shard, ReserveObjects), None);
 
     // The first node restarts with the new version, and does not know the version of the second.
     let shard = &mut successor(shard);
@@ -115,11 +114,31 @@ fn c_37_the_level_is_raised_only_when_every_live_node_can_read_it() {
     submit(shard, registration(20, false)).unwrap();
     assert_eq!(
         (submit(shard, RaiseLevel { validate_only: true, ..raise }), shard.nodes().level()),
-        (Ok(()), 1)
+        (Ok(()), BASE_LEVEL)
     );
-    assert_eq!((submit(shard, raise), successor(shard).nodes().level()), (Ok(()), 2));
-    assert_eq!(submit(shard, old(30, false)), Err(LevelError::BelowCluster(2)));
-    assert_eq!(submit(shard, RaiseLevel { level: 1, ..raise }), Err(LevelError::BelowCluster(2)));
+    assert_eq!((submit(shard, raise), successor(shard).nodes().level()), (Ok(()), MAX_LEVEL));
+    assert_eq!(submit(shard, old(30, false)), Err(LevelError::BelowCluster(MAX_LEVEL)));
+    assert_eq!(
+        submit(shard, RaiseLevel { level: BASE_LEVEL, ..raise }),
+        Err(LevelError::BelowCluster(MAX_LEVEL))
+    );
+}
+
+#[test]
+fn c_37_a_leader_raises_a_lower_level_to_the_base_although_crashed_nodes_are_still_live() {
+    for level in 1..BASE_LEVEL {
+        let shard = &mut Shard::new(Settings::default());
+        for port in [10, 20] {
+            submit(shard, RegisterNode { max_level: level, ..registration(port, port == 10) }).unwrap();
+        }
+        let shard = &mut successor(shard);
+        assert_eq!((shard.nodes().level(), shard.nodes().live().count()), (level, 2));
+        let settings = SharedSettings { version: 0, values: vec![("num.partitions".into(), "3".into())] };
+        submit(shard, DeclareSettings(address(30), settings.clone()));
+        submit(shard, registration(30, true)).unwrap();
+        let shard = successor(shard);
+        assert_eq!((shard.nodes().level(), shard.nodes().accepted_settings()), (BASE_LEVEL, &[settings][..]));
+    }
 }
 
 #[test]

@@ -3,11 +3,10 @@
 use crate::failure::ImportFailure;
 use ottla_core::config::Protections;
 use ottla_core::import::{FinishImport, ImportError, ImportRecords, ImportReply};
-use ottla_core::nodes::CONTRACTS_LEVEL;
 use ottla_core::{Command, Shard};
 use ottla_node::{Config, OfflineLog, StartError};
 use ottla_types::record::{
-    ClusterCreated, CommittedOffset, ImportStage, ImportUpdated, LevelRaised, LogRecord, OffsetsCommitted,
+    ClusterCreated, CommittedOffset, ImportStage, ImportUpdated, LogRecord, OffsetsCommitted,
 };
 use ottla_types::{Millis, Offset, TopicPartition};
 use ottla_wire::batch::Batch;
@@ -45,7 +44,7 @@ impl Target {
         let is_empty = self.read(is_empty).await?;
         let refusal = match known {
             Some(state) if known_id == cluster_id => {
-                // An older version may have begun the import. The level of a finished one is the operator's choice.
+                // An older version may have begun the import. A finished one is raised by its next leader.
                 if state.stage == ImportStage::Copying {
                     self.append(Vec::from_iter(self.required_level(is_cluster).await?)).await?;
                 }
@@ -73,8 +72,10 @@ impl Target {
 
     /// The record that raises a cluster to the level of what an import writes, unless it has that level.
     async fn required_level(&self, is_cluster: bool) -> Result<Option<LogRecord>, ImportFailure> {
-        let is_too_low = is_cluster && self.read(|shard| shard.nodes().level()).await? < CONTRACTS_LEVEL;
-        Ok(is_too_low.then(|| LevelRaised { level: CONTRACTS_LEVEL }.into()))
+        match is_cluster {
+            true => self.read(|shard| shard.nodes().raise_to_base_level()).await,
+            false => Ok(None),
+        }
     }
 
     pub(crate) async fn wall(&self) -> Result<Millis, ImportFailure> {
@@ -188,15 +189,15 @@ fn is_empty(shard: &Shard) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ottla_core::nodes::HISTORY_LEVEL;
+    use ottla_core::nodes::BASE_LEVEL;
     use ottla_node::Storage;
+    use ottla_types::record::LevelRaised;
 
     /// The level of a cluster after this version has opened an import that a version with level 5 left at `stage`.
     async fn level_after_resuming(stage: ImportStage) -> i16 {
         let target = Target::open(&Config { storage: Storage::Memory, ..Config::default() }).unwrap();
         let copying = target.begin("source", None, false).await.unwrap();
-        let records =
-            vec![LevelRaised { level: HISTORY_LEVEL }.into(), ImportUpdated { stage, ..copying }.into()];
+        let records = vec![LevelRaised { level: 5 }.into(), ImportUpdated { stage, ..copying }.into()];
         target.append(records).await.unwrap();
         assert_eq!(target.begin("source", None, true).await.unwrap().stage, stage);
         target.read(|shard| shard.nodes().level()).await.unwrap()
@@ -204,7 +205,7 @@ mod tests {
 
     #[tokio::test]
     async fn resuming_the_import_of_an_older_version_raises_the_level_unless_it_is_finished() {
-        assert_eq!(level_after_resuming(ImportStage::Copying).await, CONTRACTS_LEVEL);
-        assert_eq!(level_after_resuming(ImportStage::Finished).await, HISTORY_LEVEL);
+        assert_eq!(level_after_resuming(ImportStage::Copying).await, BASE_LEVEL);
+        assert_eq!(level_after_resuming(ImportStage::Finished).await, 5);
     }
 }

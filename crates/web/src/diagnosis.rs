@@ -59,7 +59,5 @@ impl PageFindings {
 }
 
 pub(crate) fn unavailable(error: &io::Error) -> String {
-    format!(
-        "the findings are unavailable because the leader is not responding or runs an older version: {error}"
-    )
+    format!("the findings are unavailable because the leader is not responding: {error}")
 }

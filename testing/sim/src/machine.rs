@@ -12,7 +12,6 @@ use crate::{bucket, exhausted_epochs};
 use ottla_broker::host::{self, DrivenHost, Host};
 use ottla_broker::{AdvertisedAddress, Context, ContextOptions, Randomness, StreamServer};
 use ottla_bucket::{Clock, MemoryBucket};
-use ottla_core::nodes::{HISTORY_LEVEL, RaiseLevel};
 use ottla_store::testing::{Fault, FaultMedium};
 use ottla_store::{HistoryReader, LogReader, OpenError};
 use ottla_types::record::LogRecord;
@@ -468,10 +467,6 @@ impl Machine {
 
 /// Lets clients reach the broker as soon as its host answers.
 async fn open(world: Arc<World>, host: Host, reader: LogReader, randomness: Randomness) {
-    if history_of(world.plan.seed).is_some() {
-        // This broker does not register as a node, which would raise the level. A host that has ended needs none.
-        let _ = host.submit(RaiseLevel { level: HISTORY_LEVEL, validate_only: false }).await;
-    }
     let advertised = AdvertisedAddress { host: "broker".to_owned(), port: 9092 };
     let outbox_database = Some(world.outbox.database());
     let options = ContextOptions { randomness, outbox_database, ..ContextOptions::new(advertised, "memory") };

@@ -3,7 +3,7 @@
 use super::advertised;
 use crate::context::Context;
 use crate::session::Session;
-use ottla_core::nodes::{FIRST_LEVEL, MAX_LEVEL};
+use ottla_core::nodes::{BASE_LEVEL, MAX_LEVEL};
 use ottla_wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use ottla_wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use ottla_wire::{ApiKey, ErrorCode, Text, Versions};
@@ -107,7 +107,7 @@ fn served(version: i16) -> ApiVersionsResponse {
 
 /// The level only rises, so it serves as the epoch of the features.
 fn add_level(response: &mut ApiVersionsResponse, level: i16) {
-    let feature = Feature { name: LEVEL_FEATURE, supported: (FIRST_LEVEL, MAX_LEVEL), level };
+    let feature = Feature { name: LEVEL_FEATURE, supported: (BASE_LEVEL, MAX_LEVEL), level };
     response.supported_features.push(supported_key(&feature));
     response.finalized_features.push(finalized(&feature));
     response.finalized_features_epoch = level.into();

@@ -48,7 +48,7 @@ pub(super) struct Report {
     pub(super) epoch: u32,
     pub(super) lacks_bucket: bool,
     pub(super) has_wrong_clock: bool,
-    /// Its wall clock, in milliseconds since 1970. An older version sends none.
+    /// Its wall clock, in milliseconds since 1970. None until it has read the clock.
     pub(super) wall_millis: Option<u64>,
     /// It leads, and cannot write the log.
     pub(super) is_stalled: bool,
@@ -88,8 +88,8 @@ pub(super) enum Event {
     /// On a replica: the leader has answered within a session.
     SessionAlive,
     SessionFailed(NodeFault),
-    /// On a replica: a new connection to the leader. An older version sends no report.
-    Connected(Option<Report>),
+    /// On a replica: a new connection to the leader.
+    Connected(Report),
     ConnectionFailed(String),
     /// On a cut-off replica: how many other cut-off nodes it can reach.
     ReachedOthers(usize),
@@ -216,11 +216,10 @@ impl Health {
                 following.is_cut_off = false;
                 following.reached_others = 0;
                 // A leader that cannot write admits no replicas. If it alone has that fault, a replica will take over.
-                if report.as_ref().is_some_and(|report| report.is_stalled) {
+                if report.is_stalled {
                     following.last_session = now;
                 }
-                self.reports =
-                    report.into_iter().map(|report| (report.address.clone(), (now, report))).collect();
+                self.reports = BTreeMap::from([(report.address.clone(), (now, report))]);
             }
             Event::ConnectionFailed(error) => following.connection_error = Some(error),
             Event::ReachedOthers(count) => following.reached_others = count,

@@ -135,7 +135,7 @@ async fn count_reachable(monitor: &Arc<Monitor>, notices: Vec<Notice>) -> usize 
         let monitor = Arc::clone(monitor);
         answers.spawn(async move {
             let answer = timeout(INTERVAL, reports::exchange(&monitor, &other)).await;
-            matches!(answer, Ok(Ok(Some(report))) if report.is_cut_off)
+            matches!(answer, Ok(Ok(report)) if report.is_cut_off)
         });
     }
     answers.join_all().await.into_iter().filter(|has_answered| *has_answered).count()

@@ -8,7 +8,7 @@ use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest, in_time};
 use crate::peers::service::PrivateService;
 use crate::peers::uploads::Uploads;
-use ottla_core::nodes::{CloseObjects, DATA_OBJECTS_LEVEL, ReserveObjects};
+use ottla_core::nodes::{CloseObjects, ReserveObjects};
 use ottla_types::record::NodeAddress;
 use std::convert::Infallible;
 use std::io;
@@ -77,7 +77,6 @@ pub(super) async fn keep_own_numbers(host: Host, uploads: Arc<Uploads>, mut stop
                 host.submit_detached(CloseObjects { remaining });
             }
             if open.is_empty()
-                && host.settings().level() >= DATA_OBJECTS_LEVEL
                 && let Ok(Some(block)) = host.submit(ReserveObjects).await
             {
                 uploads.set_block(block);

@@ -18,7 +18,7 @@ use crate::peers::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::news::NewsReader;
 use crate::peers::requests::{self, in_time};
-use ottla_core::nodes::{DATA_OBJECTS_LEVEL, FIRST_LEVEL, RegisterNode, WITNESS_LEVEL};
+use ottla_core::nodes::{BASE_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
 use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::messages::BrokerRegistrationRequest;
@@ -91,8 +91,7 @@ impl Session<'_> {
         let key = &route.key;
         let is_new = self.admission.borrow().is_none();
         if is_new && let Some(misfit) = vetting::find_misfit(monitor, leader, &worker.settings).await? {
-            self.admission.send_replace(Some(Err(misfit)));
-            return std::future::pending().await;
+            return self.give_up(misfit).await;
         }
         let (news, indexes) =
             tokio::try_join!(requests::connect(key, leader), requests::connect(key, leader))?;
@@ -100,6 +99,15 @@ impl Session<'_> {
         // A node that cannot keep up must not appear in Metadata. A nonzero wait lets the leader respond without a
         // lease.
         follow_once(replica, monitor, &mut indexes, Duration::from_millis(1)).await?;
+        // A leader of this version raises the level before it accepts other nodes.
+        let level = worker.host.settings().level();
+        if level < BASE_LEVEL {
+            let misfit = format!(
+                "the cluster is running at level {level}, and this version needs level {BASE_LEVEL}: run `ottla \
+                 cluster level {BASE_LEVEL}` against its nodes, and start this node again"
+            );
+            return self.give_up(misfit).await;
+        }
         let registered_at = self.register(&mut news.stream).await?;
         catch_up(replica, registered_at).await?;
         let listeners = &self.registration.listeners;
@@ -119,11 +127,17 @@ impl Session<'_> {
             biased;
             result = follow => result,
             result = ask_for_read_indexes(replica, monitor, indexes) => result,
-            never = repeat(worker, DATA_OBJECTS_LEVEL, || objects::keep_numbers(route, leader)) => match never {},
-            never = repeat(worker, DATA_OBJECTS_LEVEL, || worker.take_jobs(key, leader)) => match never {},
-            never = repeat(worker, FIRST_LEVEL, || stops::follow(&worker.host, route, leader)) => match never {},
-            never = repeat(worker, WITNESS_LEVEL, || witness::volunteer(monitor, leader, id)) => match never {},
+            never = repeat(|| objects::keep_numbers(route, leader)) => match never {},
+            never = repeat(|| worker.take_jobs(key, leader)) => match never {},
+            never = repeat(|| stops::follow(&worker.host, route, leader)) => match never {},
+            never = repeat(|| witness::volunteer(monitor, leader, id)) => match never {},
         }
+    }
+
+    /// Reports why the node can never join, which stops it.
+    async fn give_up(&self, misfit: String) -> io::Result<Infallible> {
+        self.admission.send_replace(Some(Err(misfit)));
+        std::future::pending().await
     }
 
     /// Returns a position after the record that names this node as live.
@@ -139,7 +153,7 @@ impl Session<'_> {
             listeners: self.registration.listeners.iter().map(listener).collect(),
             features: vec![Feature {
                 name: Text::from_static(LEVEL_FEATURE),
-                min_supported_version: FIRST_LEVEL,
+                min_supported_version: BASE_LEVEL,
                 max_supported_version: self.registration.max_level,
                 ..Default::default()
             }],
@@ -160,17 +174,11 @@ impl Session<'_> {
     }
 }
 
-/// Keeps a connection open once the cluster has reached `level`. The session does not depend on this connection.
-async fn repeat<F: Future<Output = io::Result<Infallible>>>(
-    worker: &Worker,
-    level: i16,
-    connection: impl Fn() -> F,
-) -> Infallible {
+/// Keeps a connection open. The session does not depend on it.
+async fn repeat<F: Future<Output = io::Result<Infallible>>>(connection: impl Fn() -> F) -> Infallible {
     loop {
-        if worker.host.settings().level() >= level {
-            let Err(error) = connection().await;
-            tracing::debug!(%error, "a connection to the leader was closed");
-        }
+        let Err(error) = connection().await;
+        tracing::debug!(%error, "a connection to the leader was closed");
         sleep(10 * RECONNECT_PAUSE).await;
     }
 }

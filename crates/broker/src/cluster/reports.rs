@@ -95,16 +95,13 @@ impl From<ReportMessage> for Report {
     }
 }
 
-/// Exchanges reports with another node. Returns `None` if that node runs an older version.
-pub(super) async fn exchange(monitor: &Monitor, address: &NodeAddress) -> io::Result<Option<Report>> {
+/// Exchanges reports with another node.
+pub(super) async fn exchange(monitor: &Monitor, address: &NodeAddress) -> io::Result<Report> {
     let exchange = async {
         let mut stream = requests::connect(&monitor.key, address).await?;
         let own = ReportMessage::from(monitor.report());
-        let level = monitor.host.settings().level();
-        let other =
-            requests::call_optional::<ReportMessage>(&mut stream, PrivateService::Health, &own, level)
-                .await?;
-        Ok(other.map(Report::from))
+        let other: ReportMessage = requests::call_private(&mut stream, PrivateService::Health, &own).await?;
+        Ok(other.into())
     };
     timeout(TIMEOUT, exchange).await?
 }
@@ -139,9 +136,7 @@ pub(super) async fn report_to_leader(monitor: &Monitor, nodes: &LiveNodes) -> In
                 ))
             };
             monitor.observe(match outcome {
-                Ok(Some(report)) if report.state != NodeState::Leading => {
-                    failed(&"that node no longer leads")
-                }
+                Ok(report) if report.state != NodeState::Leading => failed(&"that node no longer leads"),
                 Ok(report) => Event::Connected(report),
                 Err(error) => failed(&error),
             });

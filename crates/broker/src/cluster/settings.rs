@@ -7,8 +7,9 @@ use ottla_types::record::SharedSettings;
 use ottla_wire::messages::BrokerRegistrationRequest;
 use prost::Message;
 use std::collections::BTreeMap;
+use std::io;
 
-/// The tagged field of a BrokerRegistration. A leader that does not know it skips it.
+/// The tagged field of a BrokerRegistration.
 const TAG: u32 = 10_000;
 
 #[derive(Clone, PartialEq, Message)]
@@ -35,9 +36,9 @@ pub(super) fn declare(request: &mut BrokerRegistrationRequest, settings: &Shared
     request.unknown_tags.push(TAG, declaration.encode_to_vec().into());
 }
 
-/// None for a node that cannot read the level of shared settings.
-pub(super) fn declared(request: &BrokerRegistrationRequest) -> Option<SharedSettings> {
-    let (_, bytes) = request.unknown_tags.iter().find(|(tag, _)| *tag == TAG)?;
-    let Declaration { version, values } = Declaration::decode(&bytes[..]).ok()?;
-    Some(SharedSettings { version, values: values.into_iter().collect() })
+pub(super) fn declared(request: &BrokerRegistrationRequest) -> io::Result<SharedSettings> {
+    let field = request.unknown_tags.iter().find(|(tag, _)| *tag == TAG);
+    let (_, bytes) = field.ok_or_else(|| io::Error::other("the node has not declared its settings"))?;
+    let Declaration { version, values } = Declaration::decode(&bytes[..])?;
+    Ok(SharedSettings { version, values: values.into_iter().collect() })
 }

@@ -1,7 +1,7 @@
 //! The leader tells its replicas which nodes are about to stop, and when it hands over the log (decision 73).
 //!
 //! Each replica keeps a request waiting at the leader, which responds when it has a new announcement. The replica acts
-//! on it, and confirms that with its next request. A node of an older version lacks this service and is not waited for.
+//! on it, and confirms that with its next request.
 
 use crate::host::Host;
 use crate::peers::forwarding::LeaderRoute;

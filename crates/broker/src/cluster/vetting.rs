@@ -9,7 +9,6 @@ use crate::peers::requests::{self, PeerRequest};
 use crate::peers::service::PrivateService;
 use bytes::Bytes;
 use ottla_core::config::Settings;
-use ottla_core::nodes::SETTINGS_LEVEL;
 use ottla_store::NoticeId;
 use ottla_types::record::NodeAddress;
 use std::collections::BTreeMap;
@@ -65,10 +64,9 @@ async fn vet(monitor: &Monitor, leader: &NodeAddress, settings: &Settings) -> io
     let id @ NoticeId { position, nonce } = notices::new_id(monitor, position, &PROOF);
     monitor.ask_bucket(move |board| board.post(id, &PROOF)).await?;
     let request = VettingRequest { position, nonce };
-    let level = monitor.host.settings().level();
-    let response: Option<VettingResponse> =
-        requests::call_optional(&mut stream, PrivateService::Vetting, &request, level).await?;
-    let lacks_notice = response.as_ref().is_some_and(|response| response.lacks_notice);
+    let response: VettingResponse =
+        requests::call_private(&mut stream, PrivateService::Vetting, &request).await?;
+    let lacks_notice = response.lacks_notice;
     let is_other_bucket = monitor.ask_bucket(move |board| {
         let is_other_bucket = lacks_notice && board.read(id)?.is_some();
         // If this fails, the leader removes the notice later.
@@ -78,16 +76,16 @@ async fn vet(monitor: &Monitor, leader: &NodeAddress, settings: &Settings) -> io
     match (is_other_bucket.await?, lacks_notice) {
         (true, _) => Err(io::Error::other(OtherBucket)),
         (false, true) => Err(io::Error::other("the bucket has not stored a notice")),
-        (false, false) => Ok(response.and_then(|response| compare_protections(monitor, settings, &response))),
+        (false, false) => Ok(compare_protections(settings, &response)),
     }
 }
 
 /// The shared settings treat an explicit default and an omitted key as equal. They can still differ in effect, because
 /// a stored value only replaces an omitted key.
-fn compare_protections(monitor: &Monitor, settings: &Settings, leader: &VettingResponse) -> Option<String> {
+fn compare_protections(settings: &Settings, leader: &VettingResponse) -> Option<String> {
     let [key, own, of_leader] = settings.weaker_protection(&leader.protections)?;
     let version = settings.cluster_settings_version;
-    if version != leader.settings_version || monitor.host.settings().level() < SETTINGS_LEVEL {
+    if version != leader.settings_version {
         tracing::warn!(
             key,
             own,

@@ -5,7 +5,6 @@
 
 use super::housekeeping::Housekeeping;
 use ottla_core::Shard;
-use ottla_core::nodes::HISTORY_LEVEL;
 use ottla_store::{AppendError, Log};
 use ottla_types::Millis;
 use ottla_types::record::{LogRecord, TimeMarked};
@@ -23,8 +22,6 @@ enum Stage {
     Idle,
     /// The setting is 0, and the history of an earlier start is being deleted.
     Ending,
-    /// The cluster does not have the level yet.
-    BelowLevel { window: Millis },
     /// `origin` is the steady time at which [`ottla_store::Checkpoint::elapsed`] was 0.
     Running { window: Millis, origin: Millis },
 }
@@ -54,12 +51,6 @@ impl HistoryTimer {
                 Stage::Ending
             }
         };
-        // A new cluster gets the level when its first node registers.
-        if matches!(stage, Stage::BelowLevel { .. }) && shard.nodes().live().next().is_some() {
-            tracing::warn!(
-                "ottla.history.ms has no effect until you run `ottla cluster level {HISTORY_LEVEL}`"
-            );
-        }
         HistoryTimer {
             stage,
             next_look: now,
@@ -114,11 +105,8 @@ impl HistoryTimer {
     }
 
     fn look(&mut self, now: Millis, shard: &Shard, log: &Log, housekeeping: &mut Housekeeping) {
-        if let Stage::BelowLevel { window } = self.stage {
-            self.stage = begin(now, window, shard, log);
-        }
         match self.stage {
-            Stage::Idle | Stage::BelowLevel { .. } => {}
+            Stage::Idle => {}
             Stage::Ending if log.end_history() && !housekeeping.is_checkpoint_under_way() => {
                 self.stage = Stage::Idle
             }
@@ -147,10 +135,6 @@ fn checkpoint_interval(window: Millis) -> Millis {
 }
 
 fn begin(now: Millis, window: Millis, shard: &Shard, log: &Log) -> Stage {
-    let is_cluster = log.reader().data_objects().is_some();
-    if is_cluster && shard.nodes().level() < HISTORY_LEVEL {
-        return Stage::BelowLevel { window };
-    }
     log.begin_history();
     let elapsed = log.last_checkpoint().map_or(Millis(0), |last| {
         last.elapsed.after(shard.wall(now).since(last.wall).clamp(Millis(0), checkpoint_interval(window)))

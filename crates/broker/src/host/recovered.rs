@@ -6,7 +6,6 @@
 use super::fencing::{append, fence_clients};
 use super::replica::replay;
 use ottla_core::config::Settings;
-use ottla_core::nodes::DATA_OBJECTS_LEVEL;
 use ottla_core::partitions::Partition;
 use ottla_core::{FencedClients, Shard};
 use ottla_store::{BucketOptions, Callbacks, Location, Log, OpenError, Options, ReplayItem};
@@ -42,11 +41,12 @@ pub fn end_recovered_log(bucket: BucketOptions, now: Millis) -> Result<Recovered
     })?
     .log;
     let last_write = last_write.time(&shard);
-    let fenced = fence_clients(&mut shard, &mut log, now, nonce)?;
-    if shard.nodes().level() >= DATA_OBJECTS_LEVEL {
-        let next = (shard.needed_objects().next + SKIPPED_OBJECTS).min(ObjectAddress::NUMBERS);
-        append(&mut log, &ObjectsReserved { next }.into())?;
+    if let Some(record) = shard.nodes().raise_to_base_level() {
+        append(&mut log, &record)?;
     }
+    let fenced = fence_clients(&mut shard, &mut log, now, nonce)?;
+    let next = (shard.needed_objects().next + SKIPPED_OBJECTS).min(ObjectAddress::NUMBERS);
+    append(&mut log, &ObjectsReserved { next }.into())?;
     log.close().map_err(|failure| OpenError::Bucket(io::Error::other(failure)))?;
     Ok(RecoveredLog { last_write, fenced })
 }

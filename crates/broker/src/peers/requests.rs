@@ -3,7 +3,6 @@
 use super::network::{ClusterKey, PeerStream};
 use super::service::{PrivateService, Service};
 use bytes::{BufMut, Bytes, BytesMut};
-use ottla_core::nodes::HEALTH_LEVEL;
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::frame::{self, Frame, RequestHeader};
 use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse};
@@ -133,20 +132,6 @@ pub(crate) async fn call_private<R: prost::Message + Default>(
     message: &impl prost::Message,
 ) -> io::Result<R> {
     call_private_within(stream, service, message, PEER_TIMEOUT).await
-}
-
-/// As [`call_private`], for the health and vetting services. A node that lacks them closes the connection, and the
-/// result is then `None`. Such a node can only be part of a cluster whose `level` is low; otherwise that is an error.
-pub(crate) async fn call_optional<R: prost::Message + Default>(
-    stream: &mut PeerStream,
-    service: PrivateService,
-    message: &impl prost::Message,
-    level: i16,
-) -> io::Result<Option<R>> {
-    match call_private(stream, service, message).await {
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof && level < HEALTH_LEVEL => Ok(None),
-        response => response.map(Some),
-    }
 }
 
 /// As [`call_private`], for a response that may take up to `timeout`.

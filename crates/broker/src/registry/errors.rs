@@ -1,7 +1,6 @@
 //! The code and the words for each refusal of the state machine.
 
 use super::terms::{RegistryCode, RegistryError, VersionChoice};
-use ottla_core::nodes::{CONTRACTS_LEVEL, REGISTRY_LEVEL};
 use ottla_core::registry::{MAX_CONTEXTS, RegistryRefusal, Version};
 use ottla_registry_formats::SchemaError;
 
@@ -86,10 +85,8 @@ fn code_of(refusal: &RegistryRefusal) -> RegistryCode {
         Referenced(..) => RegistryCode::Referenced,
         DeletedReference(_) | NotNextVersion(_) => RegistryCode::InvalidSchema,
         OtherId(_) => RegistryCode::IdMismatch,
-        ClusterLevel | ContractsLevel | NoMemory | ReadOnly(_) | IdRequired | IdNotAllowed | NotEmpty
-        | IdTaken(_) | GuidTaken(_) | VersionTaken(_) | NumbersExhausted | TooManyContexts => {
-            RegistryCode::NotPermitted
-        }
+        NoMemory | ReadOnly(_) | IdRequired | IdNotAllowed | NotEmpty | IdTaken(_) | GuidTaken(_)
+        | VersionTaken(_) | NumbersExhausted | TooManyContexts => RegistryCode::NotPermitted,
     }
 }
 
@@ -97,14 +94,6 @@ fn message(scope: &str, refusal: RegistryRefusal) -> String {
     use RegistryRefusal::*;
     match refusal {
         Outdated => format!("{scope} keeps changing; nothing was stored, try again"),
-        ClusterLevel => format!(
-            "the schema registry requires cluster level {REGISTRY_LEVEL}: upgrade all nodes, then run `ottla \
-             cluster level {REGISTRY_LEVEL}`"
-        ),
-        ContractsLevel => format!(
-            "this setting requires cluster level {CONTRACTS_LEVEL}: upgrade all nodes, then run `ottla \
-             cluster level {CONTRACTS_LEVEL}`"
-        ),
         NoMemory => format!("{}; permanently deleting subjects also frees memory", ottla_core::NoMemory),
         NoSubject => format!("{scope} not found"),
         NoVersion(VersionChoice::Number(number)) => format!("version {number} of {scope} not found"),

@@ -2,15 +2,12 @@
 //! change again, to whichever node leads then: no change has a second effect.
 
 use super::Registry;
-use super::errors::refused;
 use super::messages::{Change, ChangeRequest, ChangeResponse};
 use super::terms::{RegistryCode, RegistryError};
 use crate::peers::forwarding::{LEADER_TIMEOUT, LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
 use crate::peers::service::PrivateService;
-use ottla_core::nodes::REGISTRY_LEVEL;
-use ottla_core::registry::RegistryRefusal;
 use std::io;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -47,17 +44,12 @@ async fn send(
 }
 
 impl Registry {
-    /// Tries until a leader answers, or for [`LEADER_TIMEOUT`] after the first failure. A read must precede it, so that
-    /// this node knows the level of the cluster.
+    /// Tries until a leader answers, or for [`LEADER_TIMEOUT`] after the first failure.
     pub(super) async fn forward(&self, request: &ChangeRequest) -> ForwardOutcome {
         let failure = |error| ForwardOutcome { response: Err(error), is_repeated: false };
         let Some(route) = self.ctx.role.leader_route() else {
             return failure(RegistryCode::Forwarding.because("this node is not following a leader"));
         };
-        // A leader of an older version does not know the request.
-        if self.ctx.host.settings().level() < REGISTRY_LEVEL {
-            return failure(refused("", RegistryRefusal::ClusterLevel));
-        }
         let _permit = self.ctx.registry.forwarding_permit().await;
         let mut is_sent = false;
         let mut deadline = None;

@@ -42,6 +42,7 @@ enum ChangeKind {
     Register(Box<VersionMessage>),
     #[prost(message, tag = "3")]
     Delete(DeleteMessage),
+    /// Only a replica of 0.1.1 sends this.
     #[prost(message, tag = "4")]
     SetConfig(ConfigMessage),
     #[prost(message, tag = "5")]
@@ -50,7 +51,6 @@ enum ChangeKind {
     SetMode(ModeMessage),
     #[prost(message, tag = "7")]
     RemoveMode(()),
-    /// A kind of its own, so that a leader which does not know contracts refuses it.
     #[prost(message, boxed, tag = "9")]
     SetContract(Box<ContractMessage>),
 }
@@ -166,7 +166,7 @@ impl ContractMessage {
             override_rule_set: self.override_rule_set,
             validate_fields: self.validate_fields,
         };
-        Some(SettingsChange::SetContract(self.config.into_settings()?, Box::new(contract)))
+        Some(SettingsChange::SetConfig(self.config.into_settings()?, Box::new(contract)))
     }
 }
 
@@ -265,8 +265,7 @@ impl From<DeleteVersions> for ChangeRequest {
 impl From<ConfigureSubject> for ChangeRequest {
     fn from(ConfigureSubject { scope, change }: ConfigureSubject) -> ChangeRequest {
         let kind = match change {
-            SettingsChange::SetConfig(settings) => ChangeKind::SetConfig(settings.into()),
-            SettingsChange::SetContract(settings, contract) => {
+            SettingsChange::SetConfig(settings, contract) => {
                 ChangeKind::SetContract(Box::new(ContractMessage::new(settings, *contract)))
             }
             SettingsChange::RemoveConfig => ChangeKind::RemoveConfig(()),
@@ -314,7 +313,9 @@ impl ChangeRequest {
                     deletion,
                 }));
             }
-            ChangeKind::SetConfig(config) => SettingsChange::SetConfig(config.into_settings()?),
+            ChangeKind::SetConfig(config) => {
+                SettingsChange::SetConfig(config.into_settings()?, Box::default())
+            }
             ChangeKind::SetContract(contract) => contract.into_change()?,
             ChangeKind::RemoveConfig(()) => SettingsChange::RemoveConfig,
             ChangeKind::SetMode(ModeMessage { mode, force }) => {

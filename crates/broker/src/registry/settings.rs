@@ -57,12 +57,7 @@ impl Registry {
             validation::subject(alias)?;
         }
         let settings = SubjectSettings { compatibility, normalize, alias, mode: None };
-        // A leader of an earlier version knows only the first.
-        let change = if contract == Contract::default() {
-            SettingsChange::SetConfig(settings)
-        } else {
-            SettingsChange::SetContract(settings, Box::new(contract))
-        };
+        let change = SettingsChange::SetConfig(settings, Box::new(contract));
         self.change_settings(&scope, change).await.map(drop)
     }
 

@@ -115,10 +115,8 @@ impl Source {
         let place = &self.place;
         let asked = time_text(time.0);
         match error {
-            TimelineError::NoHistory => Failure::new(format!("{place} has no history")).remedy(
-                "A broker only keeps history after it is started with ottla.history.ms; a cluster also \
-                 needs `ottla cluster level 5`.",
-            ),
+            TimelineError::NoHistory => Failure::new(format!("{place} has no history"))
+                .remedy("A broker only keeps history after it is started with ottla.history.ms."),
             TimelineError::Outside(window) => Failure::new(format!(
                 "{asked} is outside the history of {place}, which covers {} to {}",
                 time_text(window.start().0),

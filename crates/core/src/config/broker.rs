@@ -342,7 +342,7 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
     ),
     fixed(
         "ottla.cluster.level.max",
-        Kind::Int(1, 12),
+        Kind::Int(11, 12),
         "12",
         "the highest cluster level that this node can join, and the level of any cluster that it creates",
     ),

@@ -11,7 +11,6 @@ use crate::effect::Effects;
 use crate::groups::{CommitKind, MemberRef, empty_group_bytes};
 use crate::hash::offsets_partition;
 use crate::memory::{Growth, NoMemory, Room};
-use crate::nodes::OFFSET_RETENTION_LEVEL;
 use crate::refusal::{Facts, Rejection};
 use crate::topic_index::TopicIndex;
 use crate::transactions::{TransactionCheck, TransactionClaim};
@@ -146,8 +145,7 @@ fn commit_offsets(
     let (results, offsets) = judge_offsets(others, ask.topics, gate, memory, out);
     if !offsets.is_empty() {
         let group_id = ask.member.group_id;
-        let retention = ask.retention.filter(|_| others.nodes.allows(OFFSET_RETENTION_LEVEL));
-        let retained = retention.map(|retention| OffsetsRetained {
+        let retained = ask.retention.map(|retention| OffsetsRetained {
             group_id: group_id.clone(),
             retention,
             partitions: offsets.iter().map(|(at, _)| *at).collect(),

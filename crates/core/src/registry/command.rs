@@ -90,10 +90,8 @@ pub struct ConfigureSubject {
 /// A change of settings. Repeating it changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SettingsChange {
-    /// Sets the given fields except the mode, and keeps the others. An empty alias removes the alias.
-    SetConfig(SubjectSettings),
-    /// The same, and also sets the given fields of the contract. An empty text removes its field.
-    SetContract(SubjectSettings, Box<Contract>),
+    /// Sets the given fields of the settings, except the mode, and of the contract. An empty text removes its field.
+    SetConfig(SubjectSettings, Box<Contract>),
     /// Removes all but the mode.
     RemoveConfig,
     /// Sets the mode.

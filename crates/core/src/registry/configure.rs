@@ -10,26 +10,18 @@ use ottla_types::record::{Contract, ContractConfigured, SubjectConfigured, Subje
 use ottla_types::registry::Mode;
 
 impl Schemas {
-    pub(super) fn configure(
-        &self,
-        command: ConfigureSubject,
-        allows_contracts: bool,
-        out: &mut Effects,
-    ) -> ConfigureSubjectReply {
+    pub(super) fn configure(&self, command: ConfigureSubject, out: &mut Effects) -> ConfigureSubjectReply {
         let ConfigureSubject { scope, change } = command;
         let old = self.settings(&scope);
         let policy = self.policy(&scope);
         let old_contract = self.contract(&scope);
         let contract = match &change {
-            SettingsChange::SetContract(_, given) => given.as_ref().clone().or(&old_contract).without_empty(),
+            SettingsChange::SetConfig(_, given) => given.as_ref().clone().or(&old_contract).without_empty(),
             SettingsChange::RemoveConfig => Contract::default(),
             _ => old_contract.clone(),
         };
-        if contract != old_contract && !allows_contracts {
-            return Err(RegistryRefusal::ContractsLevel);
-        }
         let settings = match change {
-            SettingsChange::SetConfig(given) | SettingsChange::SetContract(given, _) => {
+            SettingsChange::SetConfig(given, _) => {
                 policy.check_writable()?;
                 SubjectSettings {
                     compatibility: given.compatibility.or(old.compatibility),

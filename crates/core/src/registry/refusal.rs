@@ -8,10 +8,6 @@ use ottla_types::registry::{Mode, SchemaGuid, SchemaId};
 pub enum RegistryRefusal {
     /// The [`super::Precondition`] does not hold.
     Outdated,
-    /// The cluster is below [`crate::nodes::REGISTRY_LEVEL`].
-    ClusterLevel,
-    /// The cluster is below [`crate::nodes::CONTRACTS_LEVEL`].
-    ContractsLevel,
     /// The stored state has no room.
     NoMemory,
     /// There is no such subject.

@@ -46,7 +46,7 @@ impl Schemas {
         next.unwrap_or(SnapshotUnit::All)
     }
 
-    /// A scope without a contract has no row for it, so that nodes of earlier levels can read the snapshot.
+    /// A scope without a contract has no row for it.
     pub(crate) fn settings_rows(&self, scope: &str) -> impl Iterator<Item = LogRecord> {
         let contract = self.contracts.contains_key(scope).then(|| self.contract_row(scope));
         std::iter::once(self.settings_row(scope)).chain(contract)

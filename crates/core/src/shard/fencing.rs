@@ -8,7 +8,6 @@
 use super::Shard;
 use crate::effect::{Effect, Effects, RecordPosition, Ticket, TicketId};
 use crate::input::Command;
-use crate::nodes::REGISTRY_LEVEL;
 use crate::transactions::{AbortTransaction, Transaction};
 use ottla_types::record::{LogRecord, OutboxPhase, ProducerIdsReserved, TransactionForgotten};
 use ottla_types::{Millis, ProducerId};
@@ -90,9 +89,7 @@ impl Shard {
         let skipped = MIN_SKIPPED_PRODUCER_IDS + (nonce % RANDOM_PRODUCER_IDS) as i64;
         let next = ProducerId(self.transactions.first_unreserved_id().0.saturating_add(skipped));
         let mut records = vec![ProducerIdsReserved { next }.into()];
-        if self.nodes.allows(REGISTRY_LEVEL) {
-            records.extend(self.registry.id_skips(nonce));
-        }
+        records.extend(self.registry.id_skips(nonce));
         records
     }
 

@@ -4,7 +4,6 @@ use super::Shard;
 use crate::effect::Effects;
 use crate::hash::offsets_partition;
 use crate::memory::Growth;
-use crate::nodes::OUTBOX_LEVEL;
 use crate::offsets::{self, TopicOffsets};
 use crate::outboxes::{AdvanceOutbox, OutboxCommand, OutboxError, OutboxReply, id_list_bytes};
 use crate::partitions::Partition;
@@ -17,17 +16,12 @@ use std::collections::BTreeMap;
 impl Shard {
     pub(super) fn step_outbox(&mut self, now: Millis, command: OutboxCommand, out: &mut Effects) {
         let (ticket, reply) = match command {
-            OutboxCommand::ClaimOutbox(claim, ticket) => (ticket, self.claim_outbox(now, &claim.name, out)),
+            OutboxCommand::ClaimOutbox(claim, ticket) => {
+                (ticket, Ok(self.next_relay_epoch(now, &claim.name, false, out)))
+            }
             OutboxCommand::AdvanceOutbox(advance, ticket) => (ticket, self.advance_outbox(now, advance, out)),
         };
         out.reply(ticket, reply);
-    }
-
-    fn claim_outbox(&mut self, now: Millis, name: &str, out: &mut Effects) -> OutboxReply {
-        if !self.nodes.allows(OUTBOX_LEVEL) {
-            return Err(OutboxError::LevelTooLow);
-        }
-        Ok(self.next_relay_epoch(now, name, false, out))
     }
 
     fn next_relay_epoch(
@@ -98,8 +92,8 @@ impl Shard {
         out: &mut Effects,
     ) -> Result<(), OutboxError> {
         let wall = self.wall(now);
-        let Shard { catalog, transactions, groups, nodes, .. } = self;
-        let others = offsets::Others { catalog, transactions, groups, nodes, wall };
+        let Shard { catalog, transactions, groups, .. } = self;
+        let others = offsets::Others { catalog, transactions, groups, wall };
         self.offsets.relay(by_group, stager, &others, out).map_err(|_| OutboxError::NoMemory)
     }
 }

@@ -3,10 +3,9 @@
 use crate::groups::ledger::{new_offset, no_member, noted, p, q};
 use crate::groups::world::{Joiner, OTHER, TOPIC, World, me};
 use ottla_core::groups::{CommitFencing, GroupState, HeartbeatError, MemberRef};
-use ottla_core::nodes::{OFFSET_RETENTION_LEVEL, RaiseLevel, RegisterNode};
-use ottla_core::offsets::{CommitOffsets, DeleteOffsetsError, OffsetDeleteError, OffsetError, OffsetLookup};
+use ottla_core::offsets::{DeleteOffsetsError, OffsetDeleteError, OffsetError, OffsetLookup};
 use ottla_core::transactions::TransactionError;
-use ottla_types::record::{CatalogRecord, LogRecord, NodeAddress, TopicDeleted};
+use ottla_types::record::{CatalogRecord, LogRecord, TopicDeleted};
 use ottla_types::{Millis, Offset, ProducerEpoch, ProducerId};
 
 #[test]
@@ -429,23 +428,4 @@ fn t_190_a_group_empties_at_a_time_of_the_wall_clock() {
     assert_eq!(world.fetch(p(0)), Some(1));
     world.pass(HOUR);
     assert_eq!(world.fetch(p(0)), None);
-}
-
-#[test]
-fn a_cluster_ignores_the_retention_time_of_a_commit_below_its_level() {
-    const HOUR: i64 = 3_600_000;
-    for (level, remaining) in [(OFFSET_RETENTION_LEVEL - 1, Some(1)), (OFFSET_RETENTION_LEVEL, None)] {
-        let mut world = World::new();
-        let address = NodeAddress { host: "host".to_owned(), port: 1 };
-        let listeners = vec![("PLAINTEXT".to_owned(), address.clone())];
-        world.ask(RegisterNode { zone: None, listeners, internal: Some(address), max_level: level }).unwrap();
-        world.ask(RaiseLevel { level, validate_only: false }).unwrap();
-        world.pass(1);
-        let topics = vec![new_offset(p(0), 1)];
-        let retention = Some(Millis(HOUR));
-        world.ask(CommitOffsets { member: no_member(), topics, knows_member_epochs: true, retention });
-        assert_eq!(world.fetch(p(0)), Some(1));
-        world.pass(2 * HOUR);
-        assert_eq!(world.fetch(p(0)), remaining, "level {level}");
-    }
 }

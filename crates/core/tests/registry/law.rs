@@ -34,10 +34,10 @@ fn any_step() -> impl Strategy<Value = Step> {
         })
     };
     let changes = vec![
-        SettingsChange::SetConfig(alias("c")),
-        SettingsChange::SetConfig(SubjectSettings { normalize: Some(true), ..alias("") }),
-        SettingsChange::SetContract(SubjectSettings::default(), group("major")),
-        SettingsChange::SetContract(alias("c"), group("")),
+        SettingsChange::SetConfig(alias("c"), Box::default()),
+        SettingsChange::SetConfig(SubjectSettings { normalize: Some(true), ..alias("") }, Box::default()),
+        SettingsChange::SetConfig(SubjectSettings::default(), group("major")),
+        SettingsChange::SetConfig(alias("c"), group("")),
         SettingsChange::RemoveConfig,
         SettingsChange::RemoveMode,
     ];

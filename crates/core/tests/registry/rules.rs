@@ -3,11 +3,10 @@
 use crate::registry::world::{World, reference};
 use ottla_core::Shard;
 use ottla_core::config::Settings;
-use ottla_core::nodes::{REGISTRY_LEVEL, RegisterNode};
 use ottla_core::registry::{
     ConfigureSubject, Deletion, NewVersion, RegistryRefusal, SettingsChange, SubjectRange, Visibility,
 };
-use ottla_types::record::{LogRecord, NodeAddress, RegistryRecord, SubjectSettings};
+use ottla_types::record::{LogRecord, RegistryRecord, SubjectSettings};
 use ottla_types::registry::{Compatibility, Mode, SchemaId};
 
 fn purge(world: &mut World, subject: &str) {
@@ -25,7 +24,7 @@ fn a_change_of_the_subject_its_level_or_a_reference_outdates_a_registration() {
             world
                 .submit(ConfigureSubject {
                     scope: String::new(),
-                    change: SettingsChange::SetConfig(settings),
+                    change: SettingsChange::SetConfig(settings, Box::default()),
                 })
                 .unwrap();
         },
@@ -90,24 +89,6 @@ fn the_highest_id_and_the_highest_version_have_no_successor() {
     world.delete("s", None, Deletion::Soft).unwrap();
     assert_eq!(world.register("s", "1"), Err(RegistryRefusal::NumbersExhausted));
     assert_eq!(world.restored().shard.snapshot(), world.shard.snapshot());
-}
-
-#[test]
-fn a_cluster_needs_the_level_and_a_folder_that_was_restored_from_it_does_not() {
-    let world = &mut World::new();
-    let listeners = vec![("PLAINTEXT".to_owned(), NodeAddress { host: "host".to_owned(), port: 1 })];
-    let node = RegisterNode { zone: None, listeners, internal: None, max_level: REGISTRY_LEVEL - 1 };
-    world.submit(node).unwrap();
-    let records = world.log.len();
-    assert_eq!(world.register("s", "text"), Err(RegistryRefusal::ClusterLevel));
-    let change = SettingsChange::SetMode { mode: Mode::Import, force: false };
-    assert_eq!(
-        world.submit(ConfigureSubject { scope: String::new(), change }),
-        Err(RegistryRefusal::ClusterLevel)
-    );
-    assert_eq!(world.log.len(), records);
-    assert!(!world.shard.snapshot().iter().any(|row| matches!(row, LogRecord::Registry(_))));
-    world.restored().register("s", "text").unwrap();
 }
 
 #[test]

@@ -3,8 +3,7 @@
 use crate::cluster::requests::{create, create_with, end_offset, fetch, fetched, produce, produced};
 use crate::cluster::world::{Cluster, Node, Peer, eventually};
 use ottla_wire::batch::{self, Batch};
-use ottla_wire::messages::update_features_request::FeatureUpdateKey;
-use ottla_wire::messages::{ProduceRequest, UpdateFeaturesRequest};
+use ottla_wire::messages::ProduceRequest;
 use ottla_wire::{ErrorCode, Records, Uuid};
 
 /// Every request goes to a data object.
@@ -210,27 +209,4 @@ async fn c_30_the_leader_does_the_job_of_a_replica_that_leaves() {
     replica.server.take().unwrap().stop().await;
     eventually(async || leader.host.metrics().rewritten.get() > 0).await;
     assert_eq!(batches(&leader, topic, 0).await.len(), 60);
-}
-
-#[tokio::test]
-async fn c_37_data_objects_are_written_only_after_all_nodes_were_upgraded_and_the_level_was_raised() {
-    let mut cluster = Cluster::new(&[&ALWAYS[..], &[("ottla.cluster.level.max", "1")]].concat());
-    let old = cluster.node().await;
-    cluster.settings.pop();
-    let mut upgraded = cluster.node().await;
-    let update =
-        FeatureUpdateKey { feature: "ottla.level".into(), max_version_level: 2, ..Default::default() };
-    let raise = UpdateFeaturesRequest { feature_updates: vec![update], ..Default::default() };
-    let mut peer = upgraded.connect().await;
-    create(&mut peer).await;
-    let refusal = peer.call(&raise, 2).await.error_message.unwrap();
-    assert!(refusal.contains("upgrade or stop that node"), "{refusal}");
-    assert_eq!((produced(&peer.call(&produce(300_000), 9).await), keys(&cluster, "data/")), (Ok(0), 0));
-
-    drop((old, peer));
-    cluster.promote(&mut upgraded).await;
-    let replica = cluster.node().await;
-    let mut peer = replica.connect().await;
-    assert_eq!(peer.call(&raise, 2).await.error_code, 0);
-    start_uploads(&replica, &mut peer).await;
 }

@@ -148,8 +148,8 @@ async fn t_301_only_the_commit_waits_and_no_consumer_sees_the_steps_before_they_
 }
 
 #[tokio::test]
-async fn t_300_steps_wait_by_default_for_other_ids_and_at_a_lower_level() {
-    for settings in [&[][..], &[(PATTERN.0, "billing")], &[PATTERN, ("ottla.cluster.level.max", "9")]] {
+async fn t_300_steps_wait_by_default_and_for_other_ids() {
+    for settings in [&[][..], &[(PATTERN.0, "billing")]] {
         let cluster = Cluster::new(settings);
         let node = cluster.node().await;
         let _replica = cluster.node().await;

@@ -1,11 +1,10 @@
 //! The schema registry on three nodes.
 
-use crate::cluster::settings::{raise_level, resign};
+use crate::cluster::settings::resign;
 use crate::cluster::world::{Cluster, MOMENT, Node, eventually};
 use ottla_broker::registry::{
     Deletion, Registration, Registry, RegistryCode, SchemaBody, SubjectConfig, VersionChoice, Visibility,
 };
-use ottla_core::nodes::REGISTRY_LEVEL;
 use ottla_registry_formats::framing::SchemaKey;
 use ottla_types::registry::{Compatibility, Mode, SchemaGuid, SchemaId, SchemaReference};
 use tokio::task::JoinSet;
@@ -153,22 +152,4 @@ async fn a_change_whose_answer_is_lost_in_a_takeover_succeeds_once() {
     let whole = with_lost_answer(async |caller| caller.delete_subject("s", Deletion::Soft).await);
     assert_eq!(whole.await, (Ok(vec![2, 3]), vec![]));
     assert_eq!(with_lost_answer(async |caller| caller.delete_mode("s").await).await.0, Ok(Mode::ReadWrite));
-}
-
-#[tokio::test]
-async fn an_upgraded_cluster_refuses_changes_until_its_level_is_raised() {
-    let mut cluster = Cluster::new(&[("ottla.cluster.level.max", "3")]);
-    resign(&cluster, cluster.node().await).await;
-    cluster.settings.clear();
-    let nodes = [cluster.node().await, cluster.node().await];
-    for registry in nodes.iter().map(registry) {
-        assert_eq!(registry.contexts().await.unwrap(), ["."]);
-        let refusal = registry.register("s", record("R", "")).await.unwrap_err();
-        assert!(
-            refusal.code == RegistryCode::NotPermitted && refusal.message.contains("ottla cluster level 4")
-        );
-        assert_eq!(registry.set_mode("", Mode::Import, false).await, Err(refusal));
-    }
-    assert_eq!(raise_level(&nodes[0], REGISTRY_LEVEL).await, None);
-    assert_eq!(registry(&nodes[1]).register("s", record("R", "")).await.unwrap().schema.id, SchemaId(1));
 }

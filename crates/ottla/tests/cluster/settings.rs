@@ -1,6 +1,7 @@
 //! The settings that must be equal on all nodes.
 
 use crate::cluster::world::{Cluster, Node};
+use ottla_core::nodes::BASE_LEVEL;
 use ottla_wire::messages::UpdateFeaturesRequest;
 use ottla_wire::messages::update_features_request::FeatureUpdateKey;
 
@@ -58,7 +59,7 @@ async fn a_node_with_other_security_settings_neither_joins_nor_claims_and_names_
     let other_password =
         ("sasl.jaas.config", "org.apache.kafka.common.security.plain.PlainLoginModule required;");
     assert!(refusal(&cluster, &[SASL[0], SASL[1], other_password, AUTHORIZER]).contains("sasl.jaas.config"));
-    let too_old = [&cluster.settings[..], &[("ottla.cluster.level.max", "2")]].concat();
+    let too_old = [&cluster.settings[..], &[("ottla.cluster.level.max", "11")]].concat();
     assert!(refusal(&cluster, &too_old).contains("ottla.cluster.level.max"));
     let has_password = |object: &[u8]| object.windows(7).any(|bytes| bytes == b"hunter2");
     assert!(!cluster.bucket.with_objects(|objects| objects.values().any(|object| has_password(object))));
@@ -88,17 +89,17 @@ async fn a_change_with_a_new_version_rolls_and_then_the_old_settings_are_refused
 }
 
 #[tokio::test]
-async fn an_upgraded_cluster_records_its_settings_when_the_level_is_raised_and_only_if_they_are_equal() {
-    let mut cluster = Cluster::new(&[("ottla.cluster.level.max", "2")]);
-    resign(&cluster, cluster.node().await).await;
-    cluster.settings.clear();
-    let leader = cluster.node().await;
-    cluster.settings.push(("delete.topic.enable", "false"));
-    let differing = cluster.node().await;
-    let refused = raise_level(&leader, 3).await.unwrap();
-    assert!(refused.contains("node 3") && refused.contains("delete.topic.enable"), "{refused}");
+async fn c_37_a_node_does_not_join_below_the_base_level_but_raises_a_cluster_that_nobody_leads() {
+    let mut cluster = Cluster { max_level: Some(BASE_LEVEL - 1), ..Cluster::new(&[]) };
+    let old = cluster.node().await;
+    cluster.max_level = None;
+    let refusal = cluster.refusal().await;
+    assert!(refusal.contains("at level 10") && refusal.contains("`ottla cluster level 11`"), "{refusal}");
+    old.wait_for_brokers(&[1]).await;
 
-    drop(differing);
-    crate::cluster::world::eventually(async || raise_level(&leader, 3).await.is_none()).await;
-    assert!(refusal(&cluster, &cluster.settings).contains("delete.topic.enable"));
+    resign(&cluster, old).await;
+    let nodes = [cluster.node().await, cluster.node().await];
+    for node in &nodes {
+        assert_eq!(node.host.read(|shard, _| shard.nodes().level()).await.unwrap(), BASE_LEVEL);
+    }
 }

@@ -36,6 +36,8 @@ pub(crate) struct Cluster {
     /// Without any, the leader has no slots in memory to send.
     pub(crate) recent_bytes: usize,
     pub(crate) snapshots: Snapshots,
+    /// Replaces `ottla.cluster.level.max`, also by a level that only an older version accepts.
+    pub(crate) max_level: Option<i16>,
 }
 
 /// Holds back the requests of one node to the bucket.
@@ -112,12 +114,15 @@ impl Cluster {
             has_wal: false,
             recent_bytes: 0,
             snapshots: Snapshots::every(1 << 20),
+            max_level: None,
         }
     }
 
     fn settings(&self) -> Settings {
         let given = self.settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        Settings::from_configs(&given.collect()).unwrap()
+        let mut settings = Settings::from_configs(&given.collect()).unwrap();
+        settings.cluster_level_max = self.max_level.unwrap_or(settings.cluster_level_max);
+        settings
     }
 
     pub(crate) async fn node(&self) -> Node {

@@ -9,6 +9,7 @@ use crate::compatibility::program::{HISTORY, Program, Server};
 use crate::compatibility::script::Player;
 use crate::compatibility::session::Session;
 use crate::compatibility::{here, wait_for};
+use ottla_core::nodes::BASE_LEVEL;
 use ottla_disk_format::{Geometry, Identity};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -42,28 +43,6 @@ fn write_fixture() {
         Program::released().output(&["backup", backup.path(), "--data", folder.path()]);
         files::pack(&backup.files(), &fixture::backup_file(&name));
     }
-}
-
-/// A cluster that began with the first release, and whose operator has upgraded it without ever raising its level.
-#[test]
-#[ignore = "writes a fixture"]
-fn write_unraised_bucket() {
-    let name = create_fixture();
-    let library = compile_future_clock();
-    let program = ahead(&library, CENTURY);
-    let storage = Storage::new(Medium::Bucket, Files::new());
-    let [mut first, mut second] = [Player::new("a"), Player::new("b")];
-    let server = storage.serve(&program, &["ottla.cluster.level.max=2"]);
-    first.play("idle", &mut Session::log_in(&server), None);
-    drop(server);
-    write_runs(&storage, &program, &mut first);
-    write_state(&storage, &program, &mut first, "2");
-    write_snapshot(&storage, &program, &mut first);
-    write_runs(&storage, &program, &mut second);
-    write_state(&storage, &program, &mut second, "2");
-    files::pack(&storage.files(), &Medium::Bucket.file(&name, "zip"));
-    let answers = record(&Storage::of_fixture(Medium::Bucket, &name), &mut [first, second], &[]);
-    std::fs::write(Medium::Bucket.file(&name, "jsonl"), answers).unwrap();
 }
 
 /// Returns its name.
@@ -105,14 +84,13 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
             write_held_outbox(storage, &ahead(CENTURY));
         }
     }
-    let server = storage.serve(&ahead(CENTURY), &["ottla.cluster.level.max=1"]);
+    let server = storage.serve(&ahead(CENTURY), &[&format!("ottla.cluster.level.max={BASE_LEVEL}")]);
     first.play("idle", &mut Session::log_in(&server), None);
     drop(server);
 
     let mut program = ahead(CENTURY + 4 * HOUR);
     write_runs(storage, &program, first);
-    // Level 2 has data objects, and still lets the next servers have other settings.
-    write_state(storage, &program, first, "2");
+    write_state(storage, &program, first, &BASE_LEVEL.to_string());
     if matches!(storage, Storage::Folder(_)) {
         write_section(storage, &program, first, "contracts");
         write_section(storage, &program, first, "schemas");
@@ -121,17 +99,9 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     }
     write_snapshot(storage, &program, first);
 
-    let expiry = ["producer.id.expiration.ms=7200000", "transactional.id.expiration.ms=7200000"];
-    let server = storage.serve(&program, &expiry);
-    let mut session = Session::log_in(&server);
-    wait_for("the expiry of the idle producer", || {
-        let producers = json!({"topics": [{"name": "idle", "partitionIndexes": [0]}]});
-        let producers = session.call("DescribeProducers", 0, &producers);
-        let ids = session.call("DescribeTransactions", 0, &json!({"transactionalIds": ["idle"]}));
-        producers.pointer("/topics/0/partitions/0/activeProducers/0").is_none()
-            && ids["transactionStates"][0]["errorCode"] != 0
-    });
-    drop(server);
+    if matches!(storage, Storage::Folder(_)) {
+        write_expiry(storage, &program);
+    }
     write_runs(storage, &program, second);
     write_state(storage, &program, second, &highest_level(&program));
     write_section(storage, &program, second, "contracts");
@@ -142,6 +112,20 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     } else {
         write_permit(storage, &program, second);
     }
+}
+
+/// Only a folder has this, because a cluster would refuse a node with other settings.
+fn write_expiry(storage: &Storage, program: &Program) {
+    let expiry = ["producer.id.expiration.ms=7200000", "transactional.id.expiration.ms=7200000"];
+    let server = storage.serve(program, &expiry);
+    let mut session = Session::log_in(&server);
+    wait_for("the expiry of the idle producer", || {
+        let producers = json!({"topics": [{"name": "idle", "partitionIndexes": [0]}]});
+        let producers = session.call("DescribeProducers", 0, &producers);
+        let ids = session.call("DescribeTransactions", 0, &json!({"transactionalIds": ["idle"]}));
+        producers.pointer("/topics/0/partitions/0/activeProducers/0").is_none()
+            && ids["transactionStates"][0]["errorCode"] != 0
+    });
 }
 
 /// Only a folder has an outbox, because a cluster would refuse the nodes that lack its settings.
@@ -174,7 +158,6 @@ fn write_permit(storage: &Storage, program: &Program, player: &mut Player) {
     let pattern = ["ottla.transactions.early.ack.pattern=.*-early"];
     let server = storage.serve(program, &pattern);
     let _witness = program.serve(&storage.flags(), &pattern);
-    // A version without witnesses lacks the metric.
     wait_for("a witness", || server.metric("ottla_early_ack_witness") != Some(-1.0));
     player.play("permits", &mut Session::log_in(&server), None);
     // The leader must not notice the end of its witness.
@@ -265,17 +248,16 @@ fn raise_level(program: &Program, server: &Server, level: &str) {
     ]);
 }
 
-/// What the writing version answers on its own data, at the true time. `later` has the sections that need a
-/// level above 2.
+/// What the writing version answers on its own data, at the true time. `later` has the sections that not every
+/// player has prepared.
 fn record(storage: &Storage, players: &mut [Player; 2], later: &[&str]) -> String {
     let first: &[&str] = match storage {
         Storage::Folder(_) => &["read adopted", "read", "continue", "undelete"],
         Storage::Bucket(_) => &["read", "continue"],
     };
-    // The first player has written to a bucket at a level without the registry and without permits.
+    // The first player has written neither schemas nor permits to a bucket.
     let without_schemas = usize::from(matches!(storage, Storage::Bucket(_)));
-    let later_again: &[&str] = if later.is_empty() { &[] } else { &["read schemas"] };
-    let lives = [(first, later), (&["read again"], later_again)];
+    let lives = [(first, later), (&["read again"], &["read schemas"])];
     let mut program = Program::released();
     program.settings.extend(matches!(storage, Storage::Folder(_)).then_some(HISTORY));
     let lives = lives.map(|(sections, schema_sections)| {

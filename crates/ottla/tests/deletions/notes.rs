@@ -95,16 +95,12 @@ fn each_destructive_change_has_a_note_also_through_a_replica() {
 }
 
 #[test]
-fn nothing_is_noted_or_kept_without_history_or_below_its_level() {
-    let cases = [
-        (Medium::Folder, &[][..], "ottla.history.ms is not set"),
-        (Medium::Bucket, &[HISTORY, "ottla.cluster.level.max=4"], "must be at level 5"),
-    ];
-    for (medium, settings, why) in cases {
-        let brokers = Brokers::new(medium, settings);
+fn nothing_is_noted_or_kept_without_history() {
+    for medium in [Medium::Folder, Medium::Bucket] {
+        let brokers = Brokers::new(medium, &[]);
         destroy(&brokers);
         assert_eq!(notes(&brokers), [""; 0]);
-        brokers.assert_fails("admin", "topic undelete a-orders", why);
+        brokers.assert_fails("admin", "topic undelete a-orders", "ottla.history.ms is not set");
     }
 }
 

@@ -196,14 +196,14 @@ fn an_archive_that_still_grows_is_not_resumed() {
 #[test]
 fn a_backup_goes_round_the_circle_and_forgets_its_former_cluster() {
     let world = World::new();
-    let first = fill(&world, "--bucket s3://events/old --set ottla.cluster.level.max=3");
+    let first = fill(&world, "--bucket s3://events/old --set ottla.cluster.level.max=11");
     world.out("restore s3://events/old data", "");
     let broker = world.serve("--data data");
     world.out("backup backup --data data", "");
     drop(broker);
     world.out(&format!("import folder backup {CLUSTER}"), "");
     assert!(
-        world.err(&format!("serve {CLUSTER} --set ottla.cluster.level.max=3"), 2).contains("is at level")
+        world.err(&format!("serve {CLUSTER} --set ottla.cluster.level.max=11"), 2).contains("is at level")
     );
     // The former cluster would refuse this setting.
     let all = fill(&world, &format!("{CLUSTER} --set num.partitions=2"));

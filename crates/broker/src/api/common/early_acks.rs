@@ -2,7 +2,6 @@
 
 use crate::context::Context;
 use crate::session::{Session, Workaround};
-use ottla_core::nodes::WITNESS_LEVEL;
 use ottla_core::transactions::EarlyAckTerms;
 use ottla_types::record::Permit;
 
@@ -17,10 +16,13 @@ pub(crate) fn terms(
     if !early_acks.selects(transactional_id) {
         return None;
     }
-    if let Some(obstacle) = obstacle(ctx) {
-        early_acks
-            .warning
-            .call_once(|| tracing::warn!("ottla.transactions.early.ack.pattern has no effect {obstacle}"));
+    if !ctx.role.is_in_cluster() {
+        early_acks.warning.call_once(|| {
+            tracing::warn!(
+                "ottla.transactions.early.ack.pattern has no effect on a single broker, because no second node can \
+                 hold the steps"
+            )
+        });
         return None;
     }
     let permit = if is_version_2 {
@@ -40,18 +42,5 @@ pub(crate) fn terms(
 
 /// Whether the setting would speed up a producer that it selects.
 pub(crate) fn could_help(ctx: &Context) -> bool {
-    obstacle(ctx).is_none() && ctx.host.settings().nodes().borrow().len() > 1
-}
-
-/// Why this broker can never have a witness, as the end of a sentence.
-fn obstacle(ctx: &Context) -> Option<String> {
-    if !ctx.role.is_in_cluster() {
-        Some("on a single broker, because no second node can hold the steps".to_owned())
-    } else if ctx.host.settings().level() < WITNESS_LEVEL {
-        Some(format!(
-            "at this cluster level: upgrade all nodes, then run `ottla cluster level {WITNESS_LEVEL}`"
-        ))
-    } else {
-        None
-    }
+    ctx.role.is_in_cluster() && ctx.host.settings().nodes().borrow().len() > 1
 }

@@ -7,7 +7,6 @@ use crate::session::Session;
 use crate::work::pieces::Piece;
 use ottla_core::Shard;
 use ottla_core::catalog::HiddenTopic;
-use ottla_core::nodes::HISTORY_LEVEL;
 use ottla_core::partitions::Partition;
 use ottla_types::acl::Operation;
 use ottla_types::undelete::{DELETED_TOPICS, DeletedTopic};
@@ -24,21 +23,11 @@ const PARTITION_BYTES: usize = 32;
 
 pub(super) async fn answer(ctx: &Context, session: &Session) -> Result<DescribeConfigsResponse, HostError> {
     let mut result = DescribeConfigsResult { resource_type: DELETED_TOPICS, ..Default::default() };
-    let (window, setting) = ctx
-        .host
-        .read_catalog(|shard, _| (shard.undelete_window(), shard.catalog().settings().history))
-        .await?;
-    // The shard of a replica does not know that it belongs to a cluster.
-    let is_below_level = ctx.is_replica() && ctx.host.settings().level() < HISTORY_LEVEL;
-    if let Some(window) = window.filter(|_| !is_below_level) {
+    if let Some(window) = ctx.host.read_catalog(|shard, _| shard.undelete_window()).await? {
         result.configs = rows(ctx, session, window).await?;
     } else {
-        let why = match setting {
-            None => "ottla.history.ms is not set".to_owned(),
-            Some(_) => format!("the cluster must be at level {HISTORY_LEVEL}; see `ottla cluster level`"),
-        };
         result.error_code = ErrorCode::POLICY_VIOLATION.0;
-        result.error_message = Some(format!("deleted topics are not kept: {why}").into());
+        result.error_message = Some("deleted topics are not kept: ottla.history.ms is not set".into());
     }
     Ok(DescribeConfigsResponse { results: vec![result], ..Default::default() })
 }

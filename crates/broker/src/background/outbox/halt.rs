@@ -4,7 +4,6 @@ use crate::host::{HostError, NoRoom};
 use crate::outbox_database::DatabaseError;
 use crate::security::audit::truncate;
 use ottla_core::NoMemory;
-use ottla_core::nodes::OUTBOX_LEVEL;
 use ottla_core::outboxes::OutboxError;
 use ottla_outbox::status::State;
 use ottla_outbox::{InputOffset, Origin, Row};
@@ -95,9 +94,6 @@ impl From<DatabaseError> for Halt {
 impl From<OutboxError> for Halt {
     fn from(error: OutboxError) -> Halt {
         match error {
-            OutboxError::LevelTooLow => Halt::stopped(format!(
-                "outboxes need cluster level {OUTBOX_LEVEL}: upgrade all nodes, and run `ottla cluster level {OUTBOX_LEVEL}`"
-            )),
             OutboxError::Interrupted => Halt::waiting("the relay's Kafka transaction was interrupted"),
             OutboxError::NoMemory => Halt::waiting(NoMemory),
         }

@@ -3,7 +3,6 @@
 use super::halt::{Halt, Refusal};
 use crate::context::Context;
 use crate::context::outboxes::LiveStatus;
-use ottla_core::nodes::OUTBOX_LEVEL;
 use ottla_core::transactions::outbox_transactional_id;
 use ottla_doctor::{Code, outbox_finding};
 use ottla_outbox::status::{State, Status};
@@ -94,11 +93,8 @@ impl Reporter {
 
     pub(super) fn find(&self, code: Code, evidence: String) {
         let settings = self.ctx.host.settings();
-        // An older replica could not read a list of findings with these codes.
-        if !self.ctx.role.is_in_cluster() || settings.level() >= OUTBOX_LEVEL {
-            let transactional_id = outbox_transactional_id(&self.name);
-            settings.doctor.raise(outbox_finding(code, transactional_id, evidence, settings.now().0));
-        }
+        let transactional_id = outbox_transactional_id(&self.name);
+        settings.doctor.raise(outbox_finding(code, transactional_id, evidence, settings.now().0));
     }
 
     fn resolve(&self, code: Code) {

@@ -95,7 +95,7 @@ fn c_48_an_outage_of_the_store_for_all_nodes_changes_no_role() {
     assert_eq!(Node::leader(false).live(600, &[lease(false, 0)]), None, "it is the only node");
 
     let mut replica = Node::replica(false);
-    let stalled = Event::Connected(Some(Report { is_stalled: true, ..healthy(NodeState::Leading) }));
+    let stalled = Event::Connected(Report { is_stalled: true, ..healthy(NodeState::Leading) });
     let refused = Event::SessionFailed(NodeFault::new(FaultKind::Leader, "timed out"));
     assert_eq!(replica.live(600, &[stalled, refused]), None);
     assert_eq!(replica.fault(), Some(FaultKind::Log));
@@ -109,8 +109,7 @@ fn c_48_with_a_wal_a_node_yields_for_the_bucket_only_if_another_one_has_it() {
         let mut leader = Node::leader(true);
         let events = [Event::ProbeBegun, lease(true, 1), Event::Reported(report(NodeState::Serving))];
         assert_eq!(leader.live(600, &events), expected);
-        let events =
-            [Event::ProbeBegun, Event::SessionAlive, Event::Connected(Some(report(NodeState::Leading)))];
+        let events = [Event::ProbeBegun, Event::SessionAlive, Event::Connected(report(NodeState::Leading))];
         assert_eq!(Node::replica(true).live(600, &events), expected);
         if lacks_bucket {
             assert_eq!(
@@ -126,8 +125,7 @@ fn c_48_with_a_wal_a_node_yields_for_the_bucket_only_if_another_one_has_it() {
 #[test]
 fn c_48_a_node_whose_request_times_out_after_the_end_of_an_outage_stays() {
     let mut replica = Node::replica(true);
-    let leader =
-        |lacks_bucket| Event::Connected(Some(Report { lacks_bucket, ..healthy(NodeState::Leading) }));
+    let leader = |lacks_bucket| Event::Connected(Report { lacks_bucket, ..healthy(NodeState::Leading) });
     assert_eq!(replica.live(60, &[Event::ProbeBegun, Event::SessionAlive, leader(true)]), None);
     assert_eq!(replica.live(6, &[Event::SessionAlive, leader(false)]), None);
     assert_eq!(replica.live(60, &[Event::ProbeEnded(Ok(())), Event::SessionAlive, leader(false)]), None);
@@ -156,18 +154,19 @@ fn c_21_c_48_a_leader_with_a_wrong_clock_hands_over_to_a_replica_with_a_right_on
         assert_eq!(leader.fault(), Some(FaultKind::Clock));
     }
     let mut replica = Node::replica(false);
-    assert_eq!(replica.live(60, &[Event::Clock(WRONG), Event::SessionAlive, Event::Connected(None)]), None);
+    let leader = Event::Connected(Report { has_wrong_clock: true, ..healthy(NodeState::Leading) });
+    assert_eq!(replica.live(60, &[Event::Clock(WRONG), Event::SessionAlive, leader]), None);
     assert_eq!(replica.verdict().handicap, HANDICAP);
 }
 
 #[test]
 fn c_48_a_replica_needs_both_its_session_and_new_connections() {
-    for working in [Event::SessionAlive, Event::Connected(None)] {
+    for working in [Event::SessionAlive, Event::Connected(healthy(NodeState::Leading))] {
         assert_eq!(Node::replica(false).live(60, &[working]), Some((10.0, FaultKind::Leader)));
     }
     let behind = Event::SessionFailed(NodeFault::new(FaultKind::Bucket, "timed out"));
     assert_eq!(
-        Node::replica(false).live(60, &[Event::Connected(None), behind]),
+        Node::replica(false).live(60, &[Event::Connected(healthy(NodeState::Leading)), behind]),
         Some((10.0, FaultKind::Bucket))
     );
 }
@@ -224,7 +223,7 @@ fn c_48_a_node_that_has_yielded_for_a_cut_claims_late_until_it_reaches_a_leader(
         let mut node = Node { health: Health::new(false, EPOCH, false), now: Duration::ZERO };
         node.see(Event::Rejoined(fault));
         assert_eq!(node.verdict().handicap, handicap, "{fault:?}");
-        node.see(Event::Connected(None));
+        node.see(Event::Connected(healthy(NodeState::Leading)));
         assert_eq!(node.verdict().handicap, Duration::ZERO);
     }
 }

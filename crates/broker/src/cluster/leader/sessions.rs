@@ -5,7 +5,7 @@ use crate::api::LEVEL_FEATURE;
 use crate::cluster::settings;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{PEER_TIMEOUT, PeerRequest, in_time};
-use ottla_core::nodes::{DeclareSettings, FIRST_LEVEL, RegisterNode, UnregisterNode, check_settings};
+use ottla_core::nodes::{DeclareSettings, FIRST_LEVEL, RegisterNode, UnregisterNode};
 use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
@@ -39,9 +39,9 @@ impl Leader {
         mut request: PeerRequest,
     ) -> io::Result<()> {
         let message = request.decode()?;
-        let declared = settings::declared(&message);
+        let declared = settings::declared(&message)?;
         let registration = registration(message);
-        let address = match self.admit(&registration, declared.as_ref()) {
+        let address = match self.admit(&registration, &declared) {
             Ok(address) => address,
             Err(code) => {
                 let response = BrokerRegistrationResponse { error_code: code.0, ..Default::default() };
@@ -50,15 +50,7 @@ impl Leader {
         };
         self.monitor.sessions.fetch_add(1, Relaxed);
         let host = &self.context.host;
-        if let Some(declared) = declared {
-            // If the settings are stored in the log, the node has already checked them itself.
-            if let Err(mismatch) = check_settings(std::slice::from_ref(&self.settings), &declared)
-                && declared.version == self.settings.version
-            {
-                tracing::warn!(address.host, address.port, %mismatch, "a node's settings differ from the leader's");
-            }
-            host.submit_detached(DeclareSettings(address.clone(), declared));
-        }
+        host.submit_detached(DeclareSettings(address.clone(), declared));
         let session = async {
             let id = host.submit(registration).await.map_err(io::Error::other)?;
             let id = id.map_err(|error| io::Error::other(error.to_string()))?;
@@ -84,14 +76,14 @@ impl Leader {
     fn admit(
         &self,
         RegisterNode { listeners, max_level, .. }: &RegisterNode,
-        declared: Option<&SharedSettings>,
+        declared: &SharedSettings,
     ) -> Result<NodeAddress, ErrorCode> {
         if *max_level < self.context.host.settings().level() {
             return Err(ErrorCode::UNSUPPORTED_VERSION);
         }
         let own: BTreeSet<&str> = self.context.listeners.iter().map(|listener| listener.name()).collect();
         let has_same_names = own == listeners.iter().map(|(name, _)| name.as_str()).collect();
-        let is_changing = declared.is_some_and(|declared| declared.version != self.settings.version);
+        let is_changing = declared.version != self.settings.version;
         let (_, address) = listeners
             .first()
             .filter(|_| has_same_names || is_changing)

@@ -77,7 +77,7 @@ pub(crate) struct JobOutcome {
     aside_topics: Vec<Vec<u8>>,
     #[prost(int32, repeated, tag = "6")]
     aside_partitions: Vec<i32>,
-    /// [`RunSize::parts`] of each run. A replica of an older version leaves it empty.
+    /// [`RunSize::parts`] of each run.
     #[prost(btree_map = "uint64, uint64", tag = "7")]
     part_counts: BTreeMap<u64, u64>,
     /// [`JobReport::deleted_from`].
@@ -216,11 +216,7 @@ impl JobAssignment {
     pub(super) fn task(&self, key_memory: usize) -> Option<Task> {
         let ranges = |list: &[RangeMessage]| list.iter().map(RangeMessage::range).collect::<Option<Vec<_>>>();
         if !self.compact.is_empty() {
-            // A leader of an older version also compacts batches of the tail, and has to do that itself.
-            let in_runs = ranges(&self.compact)?
-                .into_iter()
-                .map(|(range, batches)| batches.is_empty().then_some(range));
-            let plan = in_runs.collect::<Option<_>>()?;
+            let plan = ranges(&self.compact)?.into_iter().map(|(range, _)| range).collect();
             return Some(Task::Compact(Compaction { plan, now: Millis(self.now), memory: key_memory }));
         }
         if !self.merge.is_empty() {
@@ -279,13 +275,8 @@ impl JobOutcome {
         };
         let installs: Vec<Install> =
             self.installs.iter().zip(self.replaced_bytes).map(install).collect::<Option<_>>()?;
-        let mut part_counts = self.part_counts;
-        if part_counts.is_empty() {
-            for part in installs.iter().flat_map(|install| &install.parts) {
-                *part_counts.entry(part.run).or_default() += 1;
-            }
-        }
-        let size = |(run, end)| (run, RunSize { end, parts: part_counts.get(&run).copied().unwrap_or(0) });
+        let size =
+            |(run, end)| (run, RunSize { end, parts: self.part_counts.get(&run).copied().unwrap_or(0) });
         let uncleanable = self.aside_topics.into_iter().zip(self.aside_partitions).map(partition);
         let deleted_from = self.deleted_from.into_iter().map(|topic| topic.try_into().ok().map(TopicId));
         let report = JobReport {
