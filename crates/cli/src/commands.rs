@@ -200,7 +200,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Config(command) => command.run(out),
             Command::Import(command) => command.run(out).await,
             Command::Backup(command) => command.run(out),
-            Command::Restore(command) => command.run(out).await,
+            Command::Restore(command) => command.run(out),
             Command::Promote(command) => command.run(out),
             Command::History(command) => command.run(out),
             Command::Bucket(command) => command.run(out).await,

@@ -10,12 +10,10 @@ mod bundled_log;
 mod moving;
 mod recovering;
 mod remaining;
-mod remains;
 
 pub use moving::{add_wal, remove_wal};
-pub use recovering::{WalRecovery, recover_wal};
+pub use recovering::{NO_BUNDLES, WalRecovery, recover_wal};
 pub use remaining::{LogSource, RemainingLog, remaining_log};
-pub use remains::BucketRemains;
 
 use crate::error::OpenError;
 use crate::remote::{create_or_read, home_url};

@@ -63,11 +63,6 @@ impl Backup {
 
     fn copy_bucket(&self, url: &str) -> Result<u64, Failure> {
         let source = Source { place: url.to_owned(), flags: self.bucket_flags.clone() };
-        let copied = copy::from_bucket(&source, &self.target, Purpose::Backup)?;
-        let no_log = || {
-            Failure::new(format!("{url} has no log without its WAL"))
-                .remedy("Save what remains with `ottla restore --without-wal`.")
-        };
-        Ok(copied.ok_or_else(no_log)?.bytes)
+        Ok(copy::from_bucket(&source, &self.target, Purpose::Backup)?.bytes)
     }
 }

@@ -54,15 +54,15 @@ pub(super) fn from_folder(source: DiskMedium, target: &Path, purpose: Purpose) -
     Ok(bytes)
 }
 
-/// Copies a bucket that may be in use. None if it has no log without its WAL.
+/// Copies a bucket that may be in use.
 pub(super) fn from_bucket(
     source: &Source,
     target: &Path,
     purpose: Purpose,
-) -> Result<Option<CopiedLog>, Failure> {
+) -> Result<CopiedLog, Failure> {
     check_is_empty(target)?;
     let begun = Millis(now_ms());
-    let Some((client, may_be_short)) = source.log()? else { return Ok(None) };
+    let (client, may_be_short) = source.log()?;
     if purpose == Purpose::ArchiveReplacement {
         ottla_store::check_archive_is_idle(&client)?;
     }
@@ -82,7 +82,7 @@ pub(super) fn from_bucket(
     if may_be_short {
         say(format!("the WAL has lost acknowledged writes, or was not read; {}", extent(copied.last_write)));
     }
-    Ok(Some(copied))
+    Ok(copied)
 }
 
 fn copy_log(client: &Client, target: &Path, purpose: Purpose) -> Result<CopiedLog, Failure> {

@@ -1,16 +1,13 @@
 //! `ottla restore`: a data folder from a backup, a folder or a bucket, as it is now or at an instant of its history.
 
-use super::copy::{self, CopiedLog, Purpose, check_is_empty, complete, extent, new_folder};
+use super::copy::{self, CopiedLog, Purpose, check_is_empty, complete, new_folder};
 use super::fenced::{forecast, report};
 use super::source::{Source, parse_point, point_text};
 use crate::arguments::position::time_text;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use crate::output::progress::Progress;
-use crate::output::terminal::say;
 use ottla_broker::host::{PastState, RestorePoint, Timeline};
-use ottla_import::{MissingOffsets, RemainsReport, import_remains};
-use ottla_node::Config;
 use serde_json::json;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -48,11 +45,11 @@ pub(crate) struct RestoreCommand {
 }
 
 impl RestoreCommand {
-    pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
+    pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
         match self.until {
             Some(point) => self.run_until(point, out),
             None if self.source.is_folder() => self.run_on_folder(out),
-            None => self.run_on_bucket(out).await,
+            None => self.run_on_bucket(out),
         }
     }
 
@@ -80,9 +77,8 @@ impl RestoreCommand {
         self.print_start_advice(bytes, out)
     }
 
-    async fn run_on_bucket(&self, out: &mut Out) -> Result<(), Failure> {
-        let copied = copy::from_bucket(&self.source, &self.target, self.purpose())?;
-        let Some(CopiedLog { bytes, last_write, fenced }) = copied else { return self.salvage(out).await };
+    fn run_on_bucket(&self, out: &mut Out) -> Result<(), Failure> {
+        let CopiedLog { bytes, last_write, fenced } = copy::from_bucket(&self.source, &self.target, self.purpose())?;
         let target = self.target.display().to_string();
         if self.output.is_json() {
             let last_write = last_write.map(|time| time_text(time.0));
@@ -129,35 +125,4 @@ impl RestoreCommand {
         self.print_start_advice(bytes, out)
     }
 
-    /// Saves the runs and the snapshot of a bucket that has no log.
-    async fn salvage(&self, out: &mut Out) -> Result<(), Failure> {
-        say("this bucket was written by an older version and has no copy of its WAL; its runs are recovered");
-        drop(new_folder(&self.target)?);
-        let mut config = Config::default();
-        config.set_folder("TARGET", self.target.clone());
-        let progress = Progress::bytes("copying", None);
-        let RemainsReport { bytes, last_write, missing, unnamed_topics } =
-            import_remains(&self.source.bucket()?, &config, &|bytes| progress.advance(bytes)).await?;
-        drop(progress);
-        complete(&self.target, last_write.unwrap_or_default(), self.purpose())?;
-        let target = self.target.display().to_string();
-        if self.output.is_json() {
-            return Ok(out.json(&json!({
-                "folder": target,
-                "bytes": bytes,
-                "last_write": last_write.map(|time| time_text(time.0)),
-                "lost": missing,
-                "unnamed_topics": unnamed_topics,
-            }))?);
-        }
-        for MissingOffsets { topic, partition, from, to } in missing {
-            out.line(format!("lost: {topic}-{partition} offsets {from} to {to}"))?;
-        }
-        for name in unnamed_topics {
-            out.line(format!("a topic's name is lost; the topic was restored as {name}"))?;
-        }
-        out.line(extent(last_write))?;
-        out.line("group offsets may be outdated, and the last transactions may be incomplete")?;
-        self.print_start_advice(bytes, out)
-    }
 }

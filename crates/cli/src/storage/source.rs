@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::output::terminal::say;
 use ottla_broker::host::{RestorePoint, TimelineError};
 use ottla_bucket::Client;
-use ottla_store::{DiskMedium, HistoryReader, LogSource, WalAccess, has_wal, remaining_log};
+use ottla_store::{DiskMedium, HistoryReader, LogSource, NO_BUNDLES, WalAccess, has_wal, remaining_log};
 use ottla_text::shell_word;
 use ottla_types::Millis;
 use ottla_types::record::LogRecord;
@@ -61,29 +61,29 @@ impl Source {
         format!(" --bucket {} --archive{}", shell_word(&self.place), endpoint.unwrap_or_default())
     }
 
-    /// The client for the longest log that remains, and whether that may lack acknowledged writes. None if the bucket
-    /// has no log without its WAL.
-    pub(super) fn log(&self) -> Result<Option<(Client, bool)>, Failure> {
+    /// The client for the longest log that remains, and whether that may lack acknowledged writes.
+    pub(super) fn log(&self) -> Result<(Client, bool), Failure> {
         let bucket = self.bucket()?;
         let endpoint = self.flags.bucket_endpoint.as_deref();
         let failed = |error: ottla_store::OpenError| Failure::new(error.to_string()).within(&self.place);
         if self.flags.without_wal && has_wal(&bucket).map_err(failed)? {
-            return Ok(remaining_log(&bucket, None).map_err(failed)?.map(|log| (log.client, true)));
+            let log = remaining_log(&bucket, None).and_then(|log| log.ok_or(NO_BUNDLES));
+            return Ok((log.map_err(failed)?.client, true));
         }
         if self.flags.without_wal {
-            return Ok(Some((bucket, false)));
+            return Ok((bucket, false));
         }
         let Some(wal) = self.flags.wal.connect(endpoint, false)? else {
-            return self.attach(&bucket).map(|client| Some((client, false)));
+            return self.attach(&bucket).map(|client| (client, false));
         };
         let attached = self.attach(&bucket)?;
         let Some(log) = remaining_log(&bucket, Some(&*wal)).map_err(failed)? else {
-            return Ok(Some((attached, true)));
+            return Ok((attached, true));
         };
         if log.source == LogSource::Bundles {
             say("the WAL is outdated, so its copy in the bucket is read instead");
         }
-        Ok(Some((log.client, log.source != LogSource::WholeWal)))
+        Ok((log.client, log.source != LogSource::WholeWal))
     }
 
     fn attach(&self, bucket: &Client) -> Result<Client, Failure> {
@@ -99,8 +99,7 @@ impl Source {
     pub(super) fn history(&self) -> Result<(HistoryReader, Millis), Failure> {
         let now = Millis(now_ms());
         if !self.is_folder() {
-            let no_log = || Failure::new(format!("the history of {} was lost with its WAL", self.place));
-            let (client, may_be_short) = self.log()?.ok_or_else(no_log)?;
+            let (client, may_be_short) = self.log()?;
             let history = HistoryReader::of_bucket(&client)?;
             let end = if may_be_short { last_time(&history)? } else { now };
             return Ok((history, end));

@@ -21,9 +21,10 @@ use ottla_disk_format::slots::{BUNDLE_FOLDER, REACHED_FOLDER, Seal, Slot, Timing
 /// Most slots are small, so latency limits their upload. It uses this multiple of the client's threads.
 const THREAD_FACTOR: usize = 4;
 
-const NO_BUNDLES: OpenError = OpenError::Refused(
-    "the bucket has no copy of the WAL, because an older version wrote it: recover what remains with `ottla \
-     restore --without-wal`, then create a new cluster from that with `ottla import folder`",
+/// The error for a bucket in which [`remaining_log`] finds nothing.
+pub const NO_BUNDLES: OpenError = OpenError::Refused(
+    "the bucket has no copy of the WAL, because a version before 0.1.1 wrote it: version 0.1.1 recovers what \
+     remains, with `ottla restore --without-wal`",
 );
 
 /// The outcome of [`recover_wal`].

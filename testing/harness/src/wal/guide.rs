@@ -10,10 +10,9 @@ use std::process::Command;
 pub(super) const LOST_DATABASE: &str = "The database is lost";
 pub(super) const OUTDATED_DATABASE: &str = "The database is outdated";
 pub(super) const CLONE: &str = "A node was started on a clone";
-pub(super) const OLDER_BUCKET: &str = "The bucket was written by an older version";
 pub(super) const LOST_FOLDER: &str = "The data directory is lost";
 
-const SECTIONS: [&str; 5] = [LOST_DATABASE, OUTDATED_DATABASE, CLONE, OLDER_BUCKET, LOST_FOLDER];
+const SECTIONS: [&str; 4] = [LOST_DATABASE, OUTDATED_DATABASE, CLONE, LOST_FOLDER];
 
 /// Runs the commands of a section in the folder of the case, and returns their output.
 pub(super) fn follow(deployment: &Deployment, heading: &str) -> Result<String, String> {

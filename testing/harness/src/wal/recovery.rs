@@ -137,45 +137,18 @@ fn start_on_prefix(deployment: &Deployment, prefix: &str, wal: Option<String>) -
     Ok(node)
 }
 
-/// The buckets are those of a version without bundles, and their tables are not loaded.
+/// The bucket is that of a version without bundles, and its tables are not loaded.
 pub(super) fn older_bucket(deployment: &mut Deployment) -> Result<(), String> {
     let url = deployment.pair.url();
-    stored::load_bucket(deployment, "format-0")?;
-    let target = deployment.folder.join("nothing").display().to_string();
-    expect_error(
-        deployment.command(&["restore", BUCKET, &target, "--without-wal"]),
-        "all data was in the WAL",
-    )?;
-
     stored::load_bucket(deployment, "format-0-runs")?;
-    let recover = ["wal", "recover", "--bucket", BUCKET, "--wal", &url];
-    expect_error(deployment.command(&recover), "--without-wal")?;
-    // A crash would have left no snapshot after the newest runs.
-    let snapshots = Vec::from_iter(deployment.objects()?.into_iter().filter(|key| key.starts_with("snap/")));
-    let [older, newest] = &snapshots[..] else { return Err(format!("the snapshots are {snapshots:?}")) };
-    expect_text(&salvage(deployment, "whole")?, "lost: orders-0 offsets")?;
-    deployment.delete_object(newest)?;
     let before = deployment.objects()?;
-    let report = guide::follow(deployment, guide::OLDER_BUCKET)?;
-    expect_text(&report, "the newest recovered record was written at 2")?;
-    expect_kept(deployment, before)?;
-    let node = start_on_prefix(deployment, "saved", Some(url))?;
-    let end = requests::end_offset(node.address(), LIMIT).ok_or("the topic was not saved")?;
-    // The fixture's tail had at most 64 batches.
-    let written = deployment.acknowledged.len();
-    deployment.acknowledged.retain(|record| record.offset < end);
-    if deployment.acknowledged.len() + 64 < written {
-        return Err(format!("only {end} of {written} records were saved: {report}"));
+    let target = deployment.folder.join("nothing").display().to_string();
+    let restore = deployment.command(&["restore", BUCKET, &target, "--without-wal"]);
+    let recover = deployment.command(&["wal", "recover", "--bucket", BUCKET, "--wal", &url]);
+    for command in [restore, recover] {
+        expect_error(command, "version 0.1.1 recovers what remains")?;
     }
-    deployment.acknowledged.push(requests::produce(node.address(), "new".to_owned())?);
-    deployment.verify(node.address())?;
-    deployment.delete_object(older)?;
-    expect_text(&salvage(deployment, "unnamed")?, "the topic was restored as recovered-")
-}
-
-fn salvage(deployment: &Deployment, folder: &str) -> Result<String, String> {
-    let mut command = deployment.command(&["restore", BUCKET, "--without-wal"]);
-    process::output(command.arg(deployment.folder.join(folder)), LIMIT)
+    expect_kept(deployment, before)
 }
 
 /// The broker then becomes a cluster, as after the loss of a bucket.
