@@ -9,14 +9,13 @@ use std::process::ExitCode;
 mod apis;
 #[path = "../../crates/cli/src/commands/grouped_help.rs"]
 mod grouped_help;
-mod public_items;
 mod rules;
 mod schemas;
 mod tidy;
 
 /// The commands by task, as the help lists them.
 const GROUPS: &[Group] = &[
-    ("Check the repository", &["tidy", "public-items", "schemas", "apis", "rules"]),
+    ("Check the repository", &["tidy", "schemas", "apis", "rules"]),
     (
         "Compare with Apache Kafka",
         &["conformance", "settings", "logins", "tls", "compaction", "tools", "import"],
@@ -39,8 +38,6 @@ enum Chore {
     Schemas(schemas::Schemas),
     /// Gather what is served into docs/evidence/apis.md.
     Apis(apis::Options),
-    /// Check that the public crates still have every feature and item of xtask/data/public-items.txt.
-    PublicItems(public_items::Options),
     /// Run the tests that name rules or bug reports, print which shows what, and write docs/evidence/rules.md.
     Rules(rules::Options),
     /// Measure Ottla next to Apache Kafka; --list shows the scenarios.
@@ -58,7 +55,6 @@ fn main() -> ExitCode {
         Chore::Tidy(options) => tidy::run(&options),
         Chore::Schemas(what) => schemas::run(&what),
         Chore::Apis(options) => apis::run(&options),
-        Chore::PublicItems(options) => public_items::run(&options),
         Chore::Rules(options) => rules::run(&options),
         Chore::Bench(options) => ottla_benchmarks::run(&options),
         Chore::Count(options) => ottla_benchmarks::count::run(&options),

@@ -34,7 +34,7 @@ use crate::target::Target;
 use fetcher::Fetcher;
 use meter::Meter;
 use ottla_client::Client;
-use ottla_node::{Config, Storage};
+use ottla_node::Config;
 use ottla_types::record::{ImportStage, ImportUpdated};
 use ottla_types::{Millis, TopicId, TopicPartition};
 use source::Source;
@@ -111,13 +111,7 @@ pub async fn import_kafka(
 ) -> Result<Report, ImportFailure> {
     let mode = options.mode;
     let depth = options.verify;
-    let in_memory = Config {
-        storage: Storage::Memory,
-        bucket: None,
-        wal: None,
-        archive: false,
-        ..options.config.clone()
-    };
+    let in_memory = options.config.clone().in_memory();
     let mut importer = Importer::start(client, options, output).await?;
     match mode {
         Mode::Finish { force } if importer.is_finished() => {

@@ -190,12 +190,11 @@ fn is_empty(shard: &Shard) -> bool {
 mod tests {
     use super::*;
     use ottla_core::nodes::BASE_LEVEL;
-    use ottla_node::Storage;
     use ottla_types::record::LevelRaised;
 
     /// The level of a cluster after this version has opened an import that a version with level 5 left at `stage`.
     async fn level_after_resuming(stage: ImportStage) -> i16 {
-        let target = Target::open(&Config { storage: Storage::Memory, ..Config::default() }).unwrap();
+        let target = Target::open(&Config::default().in_memory()).unwrap();
         let copying = target.begin("source", None, false).await.unwrap();
         let records = vec![LevelRaised { level: 5 }.into(), ImportUpdated { stage, ..copying }.into()];
         target.append(records).await.unwrap();

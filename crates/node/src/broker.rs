@@ -233,7 +233,7 @@ impl Builder {
     /// [`Broker::registry_url`]. Requires the `registry` feature.
     #[must_use]
     pub fn registry(mut self, address: impl Into<String>) -> Builder {
-        self.config.registry = Some(address.into());
+        self.config.registry = crate::RegistryAddress::At(address.into());
         self
     }
 

@@ -10,14 +10,10 @@ mod flags;
 mod images;
 mod kafka;
 pub(crate) mod process;
-#[cfg(feature = "cli")]
-mod properties;
 mod providers;
 mod units;
 
 pub use flags::{FLAG_KEYS, FlagKey, LogConfig};
-#[cfg(feature = "cli")]
-pub use properties::parse_properties;
 pub use units::without_unit;
 
 use ottla_core::config::{
@@ -84,12 +80,36 @@ impl std::str::FromStr for Http {
     }
 }
 
-const REGISTRY_KEY: &str = "ottla.registry";
-/// The source of a registry address that is only a default. `Config` is exhaustive, so no field can be added for it.
-const IF_FREE_SOURCE: &str = "default, if free";
+/// A further address, `host:port`, that serves only the schema registry.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum RegistryAddress {
+    /// There is none.
+    #[default]
+    Off,
+    /// If the address is in use, a warning is logged and the broker starts without it.
+    IfFree(String),
+    /// The broker does not start if the address is in use.
+    At(String),
+}
+
+impl RegistryAddress {
+    pub(crate) fn as_str(&self) -> Option<&str> {
+        match self {
+            RegistryAddress::Off => None,
+            RegistryAddress::IfFree(address) | RegistryAddress::At(address) => Some(address),
+        }
+    }
+}
+
+impl From<Option<String>> for RegistryAddress {
+    fn from(address: Option<String>) -> RegistryAddress {
+        address.map_or(RegistryAddress::Off, RegistryAddress::At)
+    }
+}
 
 /// The whole configuration of a broker.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct Config {
     /// Address to listen on, as `host:port`; port 0 takes a free port.
     pub listen: String,
@@ -102,8 +122,8 @@ pub struct Config {
     pub http_read_only: bool,
     /// A further address, `host:port`, that serves only metrics and health.
     pub metrics: Option<String>,
-    /// A further address, `host:port`, that serves only the schema registry. It needs the feature `registry`.
-    pub registry: Option<String>,
+    /// Where the schema registry is served besides `/registry` of the pages. It needs the feature `registry`.
+    pub registry: RegistryAddress,
     /// Where data is kept.
     pub storage: Storage,
     /// `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or `az://CONTAINER/PREFIX`. It takes the place of `storage`,
@@ -152,7 +172,7 @@ impl Default for Config {
             http: Http::default(),
             http_read_only: false,
             metrics: None,
-            registry: None,
+            registry: RegistryAddress::Off,
             storage: Storage::Folder(PathBuf::from("./ottla-data")),
             bucket: None,
             bucket_endpoint: None,
@@ -191,8 +211,7 @@ impl BadConfig {
 }
 
 impl Config {
-    /// Sets a broker key under Kafka's name, or one of [`FLAG_KEYS`]. Sizes and times may have a unit: see
-    /// [`without_unit`].
+    /// Sets a broker key under Kafka's name, or the key of a flag. Sizes and times may have a unit.
     ///
     /// # Errors
     /// The key is unknown or does not take the value; `source` is named in the message.
@@ -249,18 +268,9 @@ impl Config {
         self.sources.insert("log.dirs".to_owned(), source.to_owned());
     }
 
-    /// Serves the schema registry at `address` if that is free, unless `ottla.registry` is set. If the address is
-    /// taken, the broker starts with a warning.
-    pub fn set_default_registry(&mut self, address: String) {
-        if self.registry.is_none() && !self.sources.contains_key(REGISTRY_KEY) {
-            self.registry = Some(address);
-            self.sources.insert(REGISTRY_KEY.to_owned(), IF_FREE_SOURCE.to_owned());
-        }
-    }
-
-    /// Whether the broker may start without the address `registry`.
-    pub(crate) fn is_registry_optional(&self) -> bool {
-        self.sources.get(REGISTRY_KEY).is_some_and(|source| source == IF_FREE_SOURCE)
+    /// The same configuration for a broker that keeps nothing.
+    pub fn in_memory(self) -> Config {
+        Config { storage: Storage::Memory, bucket: None, wal: None, archive: false, ..self }
     }
 
     /// Whether the whole log is in a bucket. The broker is then a node of a cluster.

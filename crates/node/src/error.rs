@@ -6,6 +6,7 @@ use std::io;
 
 /// Why a broker did not start.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum StartError {
     /// The configuration is not legal.
     #[error(transparent)]

@@ -17,10 +17,11 @@ mod storage;
 mod users;
 
 pub use broker::{Broker, Builder};
-#[cfg(feature = "cli")]
-pub use config::parse_properties;
 pub use config::process::{SystemMemory, system_memory};
-pub use config::{BadConfig, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig, Storage, without_unit};
+pub use config::{
+    BadConfig, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig, RegistryAddress, Storage,
+    without_unit,
+};
 pub use error::{BrokerFailure, StartError, TestError};
 pub use offline::OfflineLog;
 pub use storage::connect_wal;

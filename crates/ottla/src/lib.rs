@@ -42,14 +42,8 @@ pub mod tap;
 
 pub use ottla_broker::{Fault, FaultAction, Faults, Record};
 pub use ottla_doctor::{Client as FindingClient, Code as FindingCode, Finding, OffsetRange, Severity};
-#[cfg(feature = "cli")]
-pub use ottla_node::parse_properties;
 pub use ottla_node::{
-    BadConfig, Broker, BrokerFailure, Builder, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig,
-    NewUser, StartError, Storage, TestError, UserFolder, UserView, without_unit,
+    BadConfig, Broker, BrokerFailure, Builder, Config, Durability, Http, LogConfig, RegistryAddress,
+    StartError, Storage, TestError,
 };
 pub use ottla_wire::{ApiKey, ErrorCode};
-
-/// Another name of [`BrokerFailure`].
-#[deprecated(note = "use `BrokerFailure`")]
-pub type Failed = BrokerFailure;

@@ -10,7 +10,6 @@ pub(crate) mod fixture;
 mod folder_import;
 mod interfaces;
 pub(crate) mod program;
-mod public_types;
 pub(crate) mod script;
 pub(crate) mod session;
 mod stored_data;
@@ -32,11 +31,4 @@ pub(crate) fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
         assert!(Instant::now() < deadline, "waited in vain for {what}");
         std::thread::sleep(Duration::from_millis(50));
     }
-}
-
-#[test]
-#[expect(deprecated, reason = "the alias is the subject")]
-fn the_deprecated_name_of_a_failure_is_the_same_type() {
-    let stopped: Result<(), ottla::Failed> = ottla::Broker::in_memory().start().unwrap().stop();
-    assert_eq!(stopped, Ok(()));
 }

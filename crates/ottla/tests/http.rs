@@ -2,7 +2,7 @@
 //! address is.
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
-use ottla::{Broker, Config, Http, StartError, Storage};
+use ottla::{Broker, Config, Http, StartError};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
@@ -68,12 +68,9 @@ fn an_address_that_was_asked_for_must_be_free() {
 fn the_default_address_is_done_without_if_it_is_taken() {
     // Taken by this test, or in use already.
     let _taken = TcpListener::bind(Http::DEFAULT);
-    let config = Config {
-        listen: "127.0.0.1:0".to_owned(),
-        http: Http::IfFree,
-        storage: Storage::Memory,
-        ..Config::default()
-    };
+    let mut config = Config::default().in_memory();
+    config.listen = "127.0.0.1:0".to_owned();
+    assert_eq!(config.http, Http::IfFree);
     let broker = Broker::start(&config).unwrap();
     assert_eq!(broker.http_address(), None);
 }

@@ -104,6 +104,6 @@ pub use snapshot::{SnapshotWriter, Snapshotter};
 pub use space_reserve::ReserveLoan;
 pub use stats::{DURATIONS, Histogram, HistogramView, LogStats};
 pub use wal::{
-    LogSource, NO_BUNDLES, RemainingLog, WalAccess, WalRecovery, add_wal, attach_wal, has_wal,
-    recover_wal, remaining_log, remove_wal,
+    LogSource, NO_BUNDLES, RemainingLog, WalAccess, WalRecovery, add_wal, attach_wal, has_wal, recover_wal,
+    remaining_log, remove_wal,
 };

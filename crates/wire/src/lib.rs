@@ -1,5 +1,6 @@
 //! Kafka's wire protocol: bytes to messages and back.
 //! It must not know sockets, brokers, topics or logs: it turns bytes into values and values into bytes, nothing else.
+//! It is internal to Ottla, and may change in any version.
 //!
 //! - [`messages`]: a plain struct per message, generated from `schemas/`, with [`Message::decode`] and
 //!   [`Message::encode`] for every valid version; [`tables`] describes the same messages as data.

@@ -152,12 +152,10 @@ impl User {
         if self.data.is_none() && self.bucket.is_none() && !self.archive {
             return Ok(UserStore::Cluster(self.connect.client().await?));
         }
-        let mut config = Config {
-            bucket: self.bucket.clone(),
-            bucket_endpoint: self.bucket_endpoint.clone(),
-            archive: self.archive,
-            ..Config::default()
-        };
+        let mut config = Config::default();
+        config.bucket.clone_from(&self.bucket);
+        config.bucket_endpoint.clone_from(&self.bucket_endpoint);
+        config.archive = self.archive;
         if self.bucket.is_some() {
             self.wal.apply(&mut config);
         }

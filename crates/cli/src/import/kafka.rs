@@ -13,7 +13,7 @@ use crate::output::terminal::say;
 use crate::signals::stop_signal;
 use bytesize::ByteSize;
 use ottla_import::{ImportOptions, Mode, Output, ProgressBar, Verification, import_kafka};
-use ottla_node::{BadConfig, Config, Storage};
+use ottla_node::{BadConfig, Config};
 use ottla_text::shell_word;
 use schemas::SchemaFlags;
 use std::io::{self, IsTerminal};
@@ -148,13 +148,7 @@ impl ImportKafka {
             config.set("--set", name.trim(), value).map_err(wrong)?;
         }
         if self.dry_run {
-            return Ok(Config {
-                storage: Storage::Memory,
-                bucket: None,
-                wal: None,
-                archive: false,
-                ..config
-            });
+            return Ok(config.in_memory());
         }
         if let Some(folder) = &self.data {
             config.set_folder("--data", folder.clone());

@@ -3,7 +3,9 @@
 use super::flags::{ServeArgs, is_misspelled};
 use super::logging::LogFormat;
 use super::volumes;
-use ottla_node::{BadConfig, Config, FLAG_KEYS, Http, Storage};
+use ottla_node::{BadConfig, Config, FLAG_KEYS, Http, RegistryAddress, Storage};
+
+const REGISTRY_KEY: &str = "ottla.registry";
 
 /// The configuration from all its sources, and the environment variables that look like settings and are none.
 pub(super) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfig> {
@@ -31,7 +33,7 @@ pub(super) fn config(args: &ServeArgs) -> Result<(Config, Vec<String>), BadConfi
             .ok_or_else(|| BadConfig::new("--set", format!("'{setting}' is not NAME=VALUE")))?;
         config.set("--set", name.trim(), value)?;
     }
-    if args.registry.is_none() {
+    if args.registry.is_none() && !config.sources.contains_key(REGISTRY_KEY) {
         merge_default_registry(&mut config)?;
     }
     if args.memory && config.storage != Storage::Memory {
@@ -49,7 +51,8 @@ fn merge_default_registry(config: &mut Config) -> Result<(), BadConfig> {
     let Ok(value) = std::env::var(VARIABLE) else { return Ok(()) };
     let address = value.parse::<Http>().map_err(|why| BadConfig::new(VARIABLE, why))?;
     if let Some(address) = address.into_address() {
-        config.set_default_registry(address);
+        config.registry = RegistryAddress::IfFree(address);
+        config.sources.insert(REGISTRY_KEY.to_owned(), VARIABLE.to_owned());
     }
     Ok(())
 }
@@ -69,7 +72,7 @@ fn merge_flags(config: &mut Config, args: &ServeArgs) -> Result<(), BadConfig> {
         config.metrics = metrics.clone().into_address();
     }
     if let Some(registry) = &args.registry {
-        config.registry = registry.clone().into_address();
+        config.registry = registry.clone().into_address().into();
     }
     if let Some(folder) = &args.data {
         config.set_folder("--data", folder.clone());

@@ -55,11 +55,7 @@ pub(super) fn from_folder(source: DiskMedium, target: &Path, purpose: Purpose) -
 }
 
 /// Copies a bucket that may be in use.
-pub(super) fn from_bucket(
-    source: &Source,
-    target: &Path,
-    purpose: Purpose,
-) -> Result<CopiedLog, Failure> {
+pub(super) fn from_bucket(source: &Source, target: &Path, purpose: Purpose) -> Result<CopiedLog, Failure> {
     check_is_empty(target)?;
     let begun = Millis(now_ms());
     let (client, may_be_short) = source.log()?;

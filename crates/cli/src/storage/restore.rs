@@ -78,7 +78,8 @@ impl RestoreCommand {
     }
 
     fn run_on_bucket(&self, out: &mut Out) -> Result<(), Failure> {
-        let CopiedLog { bytes, last_write, fenced } = copy::from_bucket(&self.source, &self.target, self.purpose())?;
+        let CopiedLog { bytes, last_write, fenced } =
+            copy::from_bucket(&self.source, &self.target, self.purpose())?;
         let target = self.target.display().to_string();
         if self.output.is_json() {
             let last_write = last_write.map(|time| time_text(time.0));
@@ -124,5 +125,4 @@ impl RestoreCommand {
         out.line(report(&fenced))?;
         self.print_start_advice(bytes, out)
     }
-
 }

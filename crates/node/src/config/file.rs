@@ -1,8 +1,8 @@
 //! Configuration files: Kafka's `.properties`, or TOML.
 
-use super::properties::bad_text;
-use super::{BadConfig, Config, Entry, FLAG_KEYS, FlagKey, Storage, check_all, kafka, parse_properties};
+use super::{BadConfig, Config, Entry, FLAG_KEYS, FlagKey, Storage, check_all, kafka};
 use ottla_core::config::Kind;
+use ottla_text::{TextError, parse_properties};
 use std::path::Path;
 
 impl Config {
@@ -24,7 +24,9 @@ impl Config {
             self.merge_toml(&source, &text)?;
         } else {
             let entry = |(name, value)| Entry { source: source.clone(), name, value };
-            self.set_all(parse_properties(&source, &text)?.into_iter().map(entry).collect())?;
+            self.set_all(
+                parse_properties(&source, &text).map_err(bad_text)?.into_iter().map(entry).collect(),
+            )?;
         }
         let sets = |key: &str| self.sources.get(key) == Some(&source);
         if self.storage == Storage::Memory && sets("ottla.memory") && sets("log.dirs") {
@@ -72,6 +74,10 @@ impl Config {
             other => self.set(source, name, &other.to_string()),
         }
     }
+}
+
+fn bad_text(error: TextError) -> BadConfig {
+    BadConfig::new(&error.name, error.reason)
 }
 
 fn toml_name(flag: &FlagKey) -> String {

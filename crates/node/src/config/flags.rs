@@ -1,7 +1,7 @@
 //! The flags of `ottla serve` as keys: `--foo-bar` is `ottla.foo.bar` in a properties file and `foo_bar` in TOML. A
 //! flag for which Kafka has a key takes that key instead.
 
-use super::{BadConfig, Config, Durability, Http, Storage};
+use super::{BadConfig, Config, Durability, Http, RegistryAddress, Storage};
 use ottla_core::config::Kind;
 use std::path::PathBuf;
 
@@ -109,7 +109,7 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         "ottla.registry",
         Kind::Text,
         "a further address, as host:port, that serves only the schema registry; it is always at /registry of the pages",
-        field!(registry, show_optional, parse_address),
+        field!(registry, show_registry, parse_registry),
     ),
     flag(
         "data",
@@ -315,6 +315,14 @@ fn show_http(http: &Http) -> Option<String> {
 
 fn parse_address(text: &str) -> Result<Option<String>, String> {
     Ok(parse_optional(text)?.and_then(Http::into_address))
+}
+
+fn show_registry(registry: &RegistryAddress) -> Option<String> {
+    registry.as_str().map(str::to_owned)
+}
+
+fn parse_registry(text: &str) -> Result<RegistryAddress, String> {
+    parse_address(text).map(RegistryAddress::from)
 }
 
 fn show_durability(durability: &Durability) -> Option<String> {

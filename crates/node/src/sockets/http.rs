@@ -1,7 +1,7 @@
 //! The sockets of HTTP. They outlive every role of a node, so that metrics and health are always served.
 
 use super::{Sockets, listen};
-use crate::config::{BadConfig, Config, Http};
+use crate::config::{BadConfig, Config, Http, RegistryAddress};
 use crate::error::StartError;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 
@@ -20,7 +20,7 @@ pub(crate) struct HttpSockets {
 
 impl HttpSockets {
     pub(crate) fn bind(config: &Config, sockets: &Sockets) -> Result<HttpSockets, StartError> {
-        if config.registry.is_some() && !HAS_REGISTRY {
+        if config.registry != RegistryAddress::Off && !HAS_REGISTRY {
             return Err(BadConfig::new(
                 "registry",
                 "the schema registry requires the cargo feature `registry`",
@@ -36,8 +36,10 @@ impl HttpSockets {
             };
         }
         let metrics = config.metrics.as_deref().map(listen).transpose()?;
-        let required_registry = config.registry.as_deref().filter(|_| !config.is_registry_optional());
-        let registry = required_registry.map(listen).transpose()?;
+        let registry = match &config.registry {
+            RegistryAddress::At(address) => Some(listen(address)?),
+            RegistryAddress::Off | RegistryAddress::IfFree(_) => None,
+        };
         let console = match &config.http {
             Http::Off => None,
             Http::At(address) => Some(listen(address)?),
@@ -55,7 +57,7 @@ impl HttpSockets {
         let registry = registry.or_else(|| {
             let bound = sockets.kafka.iter().filter_map(|(socket, _)| socket.local_addr().ok());
             let kafka: Vec<_> = bound.map(|address| address.ip()).collect();
-            listen_if_free_for_registry(&within_reach_of(&kafka, config.registry.as_deref()?))
+            listen_if_free_for_registry(&within_reach_of(&kafka, config.registry.as_str()?))
         });
         Ok(HttpSockets { console, metrics, registry })
     }
@@ -111,7 +113,7 @@ impl Config {
     /// The addresses of HTTP that were given, as `host:port`.
     pub(crate) fn http_addresses(&self) -> impl Iterator<Item = &str> {
         let console = if let Http::At(address) = &self.http { Some(address.as_str()) } else { None };
-        console.into_iter().chain(self.metrics.as_deref()).chain(self.registry.as_deref())
+        console.into_iter().chain(self.metrics.as_deref()).chain(self.registry.as_str())
     }
 }
 

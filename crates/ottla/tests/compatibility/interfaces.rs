@@ -1,5 +1,5 @@
-//! Commands, flags, configuration keys, routes, JSON fields and metrics: interfaces.txt has a line for each that was
-//! released. The test collects the same lines from this build, and none may be missing.
+//! Commands, flags, configuration keys, routes, JSON fields and metrics: interfaces.txt has a line for each that this
+//! build has. So a removal shows in the diff of a change, where a reviewer can ask for its entry in the changelog.
 
 use crate::compatibility::fixture::{FIRST, Medium, Storage};
 use crate::compatibility::program::{HISTORY, Program, Server, http_request};
@@ -24,23 +24,18 @@ const UNSECURED: [&str; 3] = [
 ];
 
 #[test]
-fn every_released_interface_exists() {
-    let promised = promised();
+fn the_list_of_interfaces_is_current() {
+    let path = here("interfaces.txt");
     let present = collect(&Program::of_this_build());
-    let missing: Vec<_> = promised.difference(&present).collect();
-    assert!(!promised.is_empty() && missing.is_empty(), "gone from this build: {missing:#?}");
-}
-
-#[test]
-#[ignore = "adds the interfaces of a release to interfaces.txt"]
-fn add_interfaces() {
-    let lines = &promised() | &collect(&Program::released());
-    fs::write(here("interfaces.txt"), lines.iter().flat_map(|line| [line, "\n"]).collect::<String>())
-        .unwrap();
-}
-
-fn promised() -> Lines {
-    fs::read_to_string(here("interfaces.txt")).unwrap().lines().map(str::to_owned).collect()
+    if std::env::var_os("BLESS").is_some() {
+        fs::write(&path, String::from_iter(present.iter().flat_map(|line| [line, "\n"]))).unwrap();
+    }
+    let listed: Lines = fs::read_to_string(&path).unwrap().lines().map(str::to_owned).collect();
+    let missing = Vec::from_iter(listed.difference(&present));
+    assert!(
+        !listed.is_empty() && missing.is_empty(),
+        "gone from this build: {missing:#?}; give users an upgrade step, and run this test with BLESS=1"
+    );
 }
 
 fn collect(program: &Program) -> Lines {
