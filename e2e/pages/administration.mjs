@@ -136,10 +136,10 @@ await check("quotas, the configuration of a group and a log level are changed", 
   assert.match((await rows(page))[0], /^share.auto.offset.reset .* earliest Edit group$/);
 
   await open(page, "/log-levels");
-  await follow(page, "Edit ottla_broker::oauth");
+  await follow(page, "Edit ottla_broker::security::oauth");
   await fill(page, {}, { level: "DEBUG" });
   await follow(page, "Review", "Set log level");
-  assert.ok((await rows(page)).includes("ottla_broker::oauth DEBUG Edit"));
+  assert.ok((await rows(page)).includes("ottla_broker::security::oauth DEBUG Edit"));
 });
 
 const held = await connect("auditor", "auditor-secret");

@@ -18,7 +18,6 @@ use ottla_wire::explain::escape_lines;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-const LOG_TARGET: &str = "ottla::serve";
 /// Exit status for a configuration that was refused.
 const BAD_CONFIG: u8 = 2;
 
@@ -37,7 +36,7 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
     resources::log_unoptimized_build();
     resources::log_memory(&config);
     if let Some(warning) = merge::ignored_listen(args, &config) {
-        tracing::warn!(target: LOG_TARGET, "{warning}");
+        tracing::warn!("{warning}");
     }
     resources::raise_open_files();
     ottla_store::stalls::set_threshold(Duration::from_millis(config.log.stall_millis.unwrap_or(0)));
@@ -61,19 +60,11 @@ fn failed(why: String) -> ExitCode {
 
 fn log_configuration(config: &Config, unknown: &[String]) {
     if !unknown.is_empty() {
-        tracing::warn!(
-            target: LOG_TARGET,
-            variables = unknown.join(", "),
-            "unknown environment variables are ignored"
-        );
+        tracing::warn!(variables = unknown.join(", "), "unknown environment variables are ignored");
     }
     if !config.ignored.is_empty() {
         let keys = config.ignored.keys().cloned().collect::<Vec<_>>().join(", ");
-        tracing::info!(
-            target: LOG_TARGET,
-            keys,
-            "these Kafka settings do not apply to Ottla and are ignored"
-        );
+        tracing::info!(keys, "these Kafka settings do not apply to Ottla and are ignored");
     }
     if let Some(requested) = config
         .broker
@@ -81,7 +72,6 @@ fn log_configuration(config: &Config, unknown: &[String]) {
         .filter(|factor| factor.trim() != "1" && config.bucket.is_none())
     {
         tracing::warn!(
-            target: LOG_TARGET,
             requested,
             "the replication factor is 1: there is only one node, so its disk holds the only copy"
         );

@@ -1,8 +1,5 @@
 //! Composes a running broker from its configuration, its sockets and its storage. It must not know how the broker
 //! decides, stores or encodes. Programs use these items through the crate `ottla`, which documents them with examples.
-//!
-//! Users name the targets of log lines in filters. So each module that logs has a `LOG_TARGET` that begins with
-//! `ottla::`.
 #![forbid(unsafe_code)]
 
 mod broker;

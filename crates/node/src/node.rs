@@ -19,7 +19,6 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-const LOG_TARGET: &str = "ottla::node";
 /// How long shutdown waits for in-flight disk reads, which keep the data directory locked.
 const READS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long clients are kept waiting while a node joins its cluster or changes its role. This is long enough for a
@@ -234,7 +233,7 @@ impl Node {
                     runtime.block_on(server.stop());
                 }
                 Err(error) => {
-                    tracing::warn!(target: LOG_TARGET, %error, "cannot redirect clients while stopping")
+                    tracing::warn!(%error, "cannot redirect clients while stopping")
                 }
             }
         });
@@ -258,11 +257,11 @@ impl Node {
         match thread.join() {
             Ok(successor) => self.successor = successor,
             Err(host::StartError::Log(OpenError::Outdated)) => {
-                tracing::info!(target: LOG_TARGET, "loading a newer snapshot")
+                tracing::info!("loading a newer snapshot")
             }
             // The panic was reported when it happened.
             Err(host::StartError::Crashed) => {}
-            Err(error) => tracing::warn!(target: LOG_TARGET, %error, "the replica has stopped"),
+            Err(error) => tracing::warn!(%error, "the replica has stopped"),
         }
     }
 }

@@ -20,7 +20,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const LOG_TARGET: &str = "ottla::storage";
 /// Bytes of log after which a broker in memory takes a snapshot, which frees old commits.
 const IN_MEMORY_SNAPSHOT_BYTES: u64 = 64 << 20;
 
@@ -90,12 +89,12 @@ pub(crate) fn start_host(config: &Config, environment: &Environment) -> Result<N
                 return Ok(started);
             }
             Err(host::StartError::Log(OpenError::Outdated)) => {
-                tracing::info!(target: LOG_TARGET, "loading a newer snapshot")
+                tracing::info!("loading a newer snapshot")
             }
             Err(host::StartError::Log(error @ (OpenError::Bucket(_) | OpenError::Medium { .. })))
                 if config.is_cluster() =>
             {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot follow the log; retrying");
+                tracing::warn!(%error, "cannot follow the log; retrying");
                 environment.health.stand_by(Some(NodeFault::new(fault_kind(&location, &error), error)));
                 std::thread::sleep(Duration::from_secs(1));
             }
@@ -222,13 +221,11 @@ fn refusal(config: &Config, error: host::StartError) -> StartError {
 fn log_recovery(config: &Config, report: &RecoveryReport, begun: Instant) {
     if report.epoch == 1 && report.snapshot.is_none() && config.storage != Storage::Memory {
         tracing::info!(
-            target: LOG_TARGET,
             place = storage_name(config),
             "found no data and created an empty log; if you expected data, check the location"
         );
     }
     tracing::info!(
-        target: LOG_TARGET,
         start = report.epoch,
         snapshot_position = report.snapshot.map(|position| position.0),
         replayed_records = report.records,

@@ -76,12 +76,12 @@ fn a_log_that_nobody_reads_does_not_keep_the_broker_from_stopping() {
 
 /// Filters of `--log` and the loggers of the admin API name these targets.
 #[test]
-fn the_lines_of_a_start_have_targets_below_ottla() {
+fn the_lines_of_a_start_have_their_modules_as_targets() {
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));
     command
         .args(["serve", "--listen", "127.0.0.1:0", "--http", "off", "--log-format", "json"])
-        .args(["--log", "off,ottla::resources=info,ottla::storage=info,ottla::serve=info", "--data"])
+        .args(["--log", "off,ottla_cli::serve=info,ottla_node::storage=info", "--data"])
         .arg(folder.path())
         .stderr(Stdio::piped());
     let mut broker = BrokerProcess::start(&mut command);
@@ -92,5 +92,5 @@ fn the_lines_of_a_start_have_targets_below_ottla() {
         .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap()["target"].clone())
         .collect();
     targets.dedup();
-    assert_eq!(targets, ["ottla::resources", "ottla::storage", "ottla::serve"], "{log}");
+    assert_eq!(targets, ["ottla_cli::serve::resources", "ottla_node::storage", "ottla_cli::serve"], "{log}");
 }

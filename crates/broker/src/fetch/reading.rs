@@ -48,8 +48,6 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 /// The longest wait for records on a node that is about to stop. A consumer can only move between two requests.
 const DRAINING_WAIT: Duration = Duration::from_millis(200);
-/// Operators set log levels by this name, so it does not follow the path of the module.
-const LOGGER: &str = "ottla_broker::reading";
 /// How long a read waits for the response budget. After that it returns no records, so that requests do not accumulate
 /// behind clients that do not read their responses; the client fetches again.
 const MAX_BUDGET_WAIT: Duration = Duration::from_secs(1);
@@ -299,7 +297,7 @@ impl RecordReader<'_> {
                     }
                 }
                 Err(error) => {
-                    tracing::error!(target: LOGGER, %error, "batches cannot be read from the log");
+                    tracing::error!(%error, "batches cannot be read from the log");
                     return Ok(Err(ReadError::Storage));
                 }
             }

@@ -21,8 +21,8 @@ const TARGETS: [&str; 9] = [
     "ottla_broker::api",
     "ottla_broker::host",
     "ottla_broker::net",
-    "ottla_broker::oauth",
-    "ottla_broker::tls",
+    "ottla_broker::security::oauth",
+    "ottla_broker::security::tls",
     "ottla_web",
 ];
 

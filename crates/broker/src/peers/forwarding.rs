@@ -35,8 +35,6 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-/// Operators set log levels by this name, so it does not follow the path of the module.
-const LOGGER: &str = "ottla_broker::forwarding";
 /// How long a request of the registry waits for a leader. A takeover takes about 3 s.
 pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a Kafka request waits for a leader. By then, a replica without a leader has usually yielded.
@@ -203,7 +201,7 @@ impl Upstream {
         let (requests, queue) = mpsc::unbounded_channel();
         tokio::spawn(async move {
             if let Err(error) = run(&route, &client, &budget, queue).await {
-                tracing::debug!(target: LOGGER, %error, client = %client.address, "forwarding has stopped");
+                tracing::debug!(%error, client = %client.address, "forwarding has stopped");
             }
         });
         Upstream { requests, has_token_login }
@@ -305,7 +303,6 @@ async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(N
     }
     if let Some(suppressed) = route.warnings.admit(Instant::now()) {
         tracing::warn!(
-            target: LOGGER,
             %error,
             client = %client.address,
             suppressed,

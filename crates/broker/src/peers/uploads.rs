@@ -25,8 +25,6 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// Operators set log levels by this name, so it does not follow the path of the module.
-const LOGGER: &str = "ottla_broker::uploads";
 /// After a failed upload, all requests are sent inline for this long.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
 /// An upload fails after this time plus its transfer time at 4 MB/s. A lost response is hedged before then.
@@ -268,7 +266,7 @@ impl Uploads {
 
     fn pause_after(&self, error: &std::io::Error) {
         self.state().paused_until = Some(Instant::now() + PAUSE_AFTER_FAILURE);
-        tracing::warn!(target: LOGGER, %error, "a data object was not written; writing its batches to the log instead");
+        tracing::warn!(%error, "a data object was not written; writing its batches to the log instead");
     }
 }
 

@@ -20,9 +20,6 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// Operators set log levels by this name, so it does not follow the path of the module.
-const LOGGER: &str = "ottla_broker::listeners";
-
 /// A listener as it is configured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenerConfig {
@@ -152,15 +149,10 @@ impl ListenerConfig {
         match login {
             _ if self.protocol.has_tls() => {}
             None => {
-                tracing::warn!(
-                    target: LOGGER,
-                    listener,
-                    "this listener uses neither encryption nor client authentication"
-                )
+                tracing::warn!(listener, "this listener uses neither encryption nor client authentication")
             }
             Some(login) if login.mechanisms.keys().any(sends_secret) => {
                 tracing::warn!(
-                    target: LOGGER,
                     listener,
                     "passwords or tokens are sent over the network in clear text; use SASL_SSL"
                 );
@@ -179,7 +171,6 @@ impl ListenerConfig {
         let host = match bound.ip() {
             ip if ip.is_unspecified() => {
                 tracing::warn!(
-                    target: LOGGER,
                     listener = self.name,
                     "the advertised address is localhost, so clients on other machines or in containers \
                      cannot connect; set --advertise or advertised.listeners"

@@ -29,9 +29,6 @@ use std::sync::atomic::AtomicU64;
 use tokio_rustls::TlsAcceptor;
 use verifier::{ClientVerifier, Required};
 
-/// Operators set log levels by this name, so it does not follow the path of the module.
-const LOGGER: &str = "ottla_broker::tls";
-
 /// The TLS of one listener.
 #[derive(Debug)]
 pub(super) struct Tls {
@@ -74,7 +71,6 @@ impl Tls {
         let policy = TlsPolicy::of(settings, listener, protocol, mapping_rules);
         for pattern in policy.mapping_rules.iter().flat_map(|rules| rules.patterns_matching_twice()) {
             tracing::warn!(
-                target: LOGGER,
                 listener,
                 "{key}: the pattern {pattern:?} also matches the empty string at the end of a name, so its \
                  replacement is written twice. Start it with ^ to match only once"
@@ -178,7 +174,7 @@ impl ListenerTls for Tls {
             Ok(stores) => self.replace(&mut current, stores),
             Err(error) => {
                 current.stamp = stamp;
-                tracing::error!(target: LOGGER, "{error}; the previous keys and certificates remain in effect");
+                tracing::error!("{error}; the previous keys and certificates remain in effect");
             }
         }
     }
@@ -203,7 +199,6 @@ impl TlsPolicy {
             && settings.given_for(listener, "ssl.client.auth").is_none()
         {
             tracing::warn!(
-                target: LOGGER,
                 listener,
                 "on a SASL listener, ssl.client.auth only takes effect with the listener prefix"
             );
@@ -228,7 +223,7 @@ impl TlsPolicy {
         let stamp = files.stamp();
         let identity = files.identity().map_err(|why| self.error(why))?;
         if let Some(warning) = identity.warning() {
-            tracing::warn!(target: LOGGER, listener = self.listener, "{warning}");
+            tracing::warn!(listener = self.listener, "{warning}");
         }
         let chain = ChainSummary::of(identity.chain());
         let verifier = self.verifier(&files).map_err(|why| self.error(why))?;
@@ -245,7 +240,7 @@ impl TlsPolicy {
 
     fn warn_of(&self, chain: &ChainSummary, previous: Option<&ChainSummary>) {
         for warning in chain.warnings(previous, UnixTime::now().as_secs().cast_signed()) {
-            tracing::warn!(target: LOGGER, listener = self.listener, "{warning}");
+            tracing::warn!(listener = self.listener, "{warning}");
         }
     }
 

@@ -94,8 +94,8 @@ fn loggers_keep_their_names_wherever_their_modules_are() {
     // It has no keystore, which is found after the warnings.
     listener.serve(&settings, ([127, 0, 0, 1], 1).into()).unwrap_err();
     let lines = log.lines();
-    assert!(lines[0].contains(" ottla_broker::listeners: GSSAPI"), "{lines:?}");
-    assert!(lines[1].contains(" ottla_broker::tls: on a SASL listener"), "{lines:?}");
+    assert!(lines[0].contains(" ottla_broker::security::listeners: GSSAPI"), "{lines:?}");
+    assert!(lines[1].contains(" ottla_broker::security::tls: on a SASL listener"), "{lines:?}");
 }
 
 #[cfg(feature = "tls")]

@@ -17,22 +17,20 @@ const RENEW_AFTER: Duration = Duration::from_secs(10);
 /// of Google had left. The others had five.
 const USE_FOR: Duration = Duration::from_secs(225);
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(30);
-const LOG_TARGET: &str = "ottla_bucket::s3::credentials";
 
 type Provider<C> = Arc<dyn CredentialProvider<Credential = C>>;
 
 pub(super) fn log_source(source: &str) {
-    tracing::info!(target: LOG_TARGET, source, "credentials for the bucket");
+    tracing::info!(source, "credentials for the bucket");
 }
 
 /// Warns of a variable that asks for another source than the one in use.
 pub(super) fn log_unused(variable: &str, source: &str, advice: &str) {
-    tracing::warn!(target: LOG_TARGET, "{variable} has no effect, and the credentials come from {source}: {advice}");
+    tracing::warn!("{variable} has no effect, and the credentials come from {source}: {advice}");
 }
 
 pub(super) fn log_expiration(expiration: &str) {
     tracing::warn!(
-        target: LOG_TARGET,
         expiration,
         "the credentials in the environment are temporary, and all writes will stop when they expire; \
          give a long-running broker a role or permanent keys"
@@ -80,7 +78,6 @@ impl<C: Send + Sync + 'static> BackgroundRenewal<C> {
             Err(_) => format!("no response within {RENEWAL_TIMEOUT:?}"),
         };
         tracing::warn!(
-            target: LOG_TARGET,
             error,
             "cannot renew the bucket credentials; the current ones will be used for a few more minutes"
         );

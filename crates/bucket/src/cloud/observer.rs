@@ -20,7 +20,6 @@ use reqwest::header::{HeaderValue, IF_NONE_MATCH};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-const LOG_TARGET: &str = "ottla_bucket::s3::observer";
 const LOCK_HEADERS: [&str; 3] =
     ["x-amz-object-lock-mode", "x-goog-object-lock-mode", "x-ms-immutability-policy-until-date"];
 /// Google has no such header.
@@ -96,11 +95,7 @@ impl Observer {
         if let Some(rule) = expiration.or(header("x-goog-expiration"))
             && !std::mem::replace(&mut properties.expires_objects, true)
         {
-            tracing::error!(
-                target: LOG_TARGET,
-                rule,
-                "a lifecycle rule on the bucket will delete log objects; remove the rule"
-            );
+            tracing::error!(rule, "a lifecycle rule on the bucket will delete log objects; remove the rule");
         }
     }
 }

@@ -16,7 +16,6 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{Registry, fmt, reload};
 
-const LOG_TARGET: &str = "ottla::logging";
 /// Lines that wait to be written.
 const QUEUED_LINES: usize = 1024;
 /// How often dropped lines are reported.
@@ -114,11 +113,7 @@ impl Logging {
                 continue;
             }
             let lines = dropped - reported;
-            tracing::warn!(
-                target: LOG_TARGET,
-                lines,
-                "log lines were dropped: standard error or the audit file was too slow"
-            );
+            tracing::warn!(lines, "log lines were dropped: standard error or the audit file was too slow");
             // The report can be dropped itself: then the next one has its lines too.
             if self.dropped_lines() == dropped {
                 reported = dropped;

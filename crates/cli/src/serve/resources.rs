@@ -4,15 +4,13 @@ use ottla_core::config::MEMORY_LIMIT;
 use ottla_node::Config;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-const LOG_TARGET: &str = "ottla::resources";
-
 /// Raises the soft limit of open files to the hard limit, as the JVM does. Shells and containers set it to 1024.
 pub(crate) fn raise_open_files() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
     {
-        tracing::warn!(target: LOG_TARGET, %error, current, "cannot raise the open file limit");
+        tracing::warn!(%error, current, "cannot raise the open file limit");
     }
 }
 
@@ -23,7 +21,6 @@ pub(crate) fn log_memory(config: &Config) {
     let memory = &settings.memory;
     let is_given = settings.given(MEMORY_LIMIT).is_some_and(|value| !value.trim().starts_with('-'));
     tracing::info!(
-        target: LOG_TARGET,
         limit_bytes = memory.limit,
         for_stored_state_bytes = memory.state,
         network_threads = settings.threads().network,
@@ -33,7 +30,6 @@ pub(crate) fn log_memory(config: &Config) {
     );
     for (key, value) in &memory.corrected {
         tracing::warn!(
-            target: LOG_TARGET,
             key,
             given = settings.given(key),
             in_force = value,
@@ -46,7 +42,6 @@ pub(crate) fn log_memory(config: &Config) {
 pub(crate) fn log_unoptimized_build() {
     if cfg!(unoptimized) {
         tracing::info!(
-            target: LOG_TARGET,
             "this build is not optimized and is only meant for trying Ottla; for production or benchmarks, run \
              `cargo install --locked --path crates/ottla`"
         );

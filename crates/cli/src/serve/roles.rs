@@ -1,7 +1,7 @@
 //! Keeps a broker running: starts it, announces it, starts the next role of a node, and stops it at a signal.
 
 use super::logging::Logging;
-use super::{LOG_TARGET, failed, refused, systemd};
+use super::{failed, refused, systemd};
 use crate::signals::{reload_signal, stop_signal};
 use ottla_node::{Broker, BrokerFailure, Config, StartError};
 use std::fmt::Write;
@@ -33,18 +33,10 @@ pub(super) async fn serve(config: &Config, logging: &Logging, mut started: Insta
             None => break stop(broker),
             // Usually it takes over. Any other cause has a warning of its own.
             Some(failure) if broker.is_replica() => {
-                tracing::info!(
-                    target: LOG_TARGET,
-                    reason = failure.reason(),
-                    "the role of this node has ended"
-                )
+                tracing::info!(reason = failure.reason(), "the role of this node has ended")
             }
             Some(failure) if broker.has_next_role() => {
-                tracing::warn!(
-                    target: LOG_TARGET,
-                    reason = failure.reason(),
-                    "the role of this node has ended"
-                )
+                tracing::warn!(reason = failure.reason(), "the role of this node has ended")
             }
             Some(failure) => break Err(failure),
         }
@@ -86,7 +78,6 @@ async fn announce(broker: &Broker, started: Instant) {
         broker.describe()
     );
     tracing::info!(
-        target: LOG_TARGET,
         version = env!("CARGO_PKG_VERSION"),
         commit = ottla_web::build_info::commit(),
         %address,
@@ -99,11 +90,9 @@ async fn announce(broker: &Broker, started: Instant) {
 
 fn stop(broker: Broker) -> Result<(), BrokerFailure> {
     let begun = Instant::now();
-    tracing::info!(target: LOG_TARGET, "stopping");
+    tracing::info!("stopping");
     systemd::stopping();
-    broker.stop().inspect(
-        |()| tracing::info!(target: LOG_TARGET, millis = begun.elapsed().as_millis() as u64, "stopped"),
-    )
+    broker.stop().inspect(|()| tracing::info!(millis = begun.elapsed().as_millis() as u64, "stopped"))
 }
 
 /// Waits for Ctrl-C, SIGTERM or a failure of the log.

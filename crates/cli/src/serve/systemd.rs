@@ -10,7 +10,6 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-const LOG_TARGET: &str = "ottla::systemd";
 const SOCKET_VARIABLE: &str = "NOTIFY_SOCKET";
 /// How often a start asks for more time, and how much it asks for.
 const EXTENSION_INTERVAL: Duration = Duration::from_secs(2);
@@ -49,9 +48,7 @@ pub(crate) fn stopping() {
 fn notify(message: &str) -> bool {
     let Some(name) = std::env::var_os(SOCKET_VARIABLE).filter(|name| !name.is_empty()) else { return false };
     send(&name, message)
-        .inspect_err(
-            |error| tracing::warn!(target: LOG_TARGET, %error, socket = ?name, "cannot notify systemd"),
-        )
+        .inspect_err(|error| tracing::warn!(%error, socket = ?name, "cannot notify systemd"))
         .is_ok()
 }
 

@@ -20,7 +20,6 @@ use ottla_broker::host::RoleEnd;
 use ottla_broker::{FaultKind, KeptConnections, NodeFault, ServedListener};
 use std::time::Duration;
 
-const LOG_TARGET: &str = "ottla::broker";
 /// How long a leader waits after a handover, so that another node can claim the log first.
 const HAND_OVER_PAUSE: Duration = Duration::from_secs(3);
 /// The pause between attempts to reach the bucket when a node rejoins its cluster.
@@ -140,7 +139,7 @@ fn reload(config: &Config, environment: &Environment) -> Result<NodeHost, StartE
     loop {
         match start_host(config, environment) {
             Err(error @ StartError::Bucket { .. }) => {
-                tracing::warn!(target: LOG_TARGET, %error, "cannot rejoin the cluster; retrying");
+                tracing::warn!(%error, "cannot rejoin the cluster; retrying");
                 // The store refuses requests if the clock is far off, so keep reporting the clock as the fault.
                 let kind = environment
                     .health

@@ -5,7 +5,6 @@ use crate::config::{BadConfig, Config, Http, RegistryAddress};
 use crate::error::StartError;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 
-const LOG_TARGET: &str = "ottla::sockets::http";
 const HAS_REGISTRY: bool = cfg!(feature = "http") && ottla_registry_formats::HAS_PARSERS;
 
 #[derive(Debug, Default)]
@@ -47,7 +46,6 @@ impl HttpSockets {
                 .inspect_err(|error| {
                     let missing = if metrics.is_some() { "pages" } else { "pages, metrics or health" };
                     tracing::warn!(
-                        target: LOG_TARGET,
                         "{error}; not serving {missing} over HTTP; choose another address with --http"
                     );
                 })
@@ -101,7 +99,6 @@ fn listen_if_free_for_registry(address: &str) -> Option<TcpListener> {
         // The advice of the whole error is for an address that the user has chosen.
         let cause = std::error::Error::source(error).map_or_else(|| error.to_string(), ToString::to_string);
         tracing::warn!(
-            target: LOG_TARGET,
             "cannot listen on {address}: {cause}; starting without a separate port for the schema registry. Set \
              OTTLA_REGISTRY to another address, or to off"
         );

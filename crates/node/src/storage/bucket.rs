@@ -9,8 +9,6 @@ use ottla_store::{BucketOptions, OpenError, WalAccess, attach_wal, check_home};
 use std::io;
 use std::time::Duration;
 
-const LOG_TARGET: &str = "ottla::storage::bucket";
-
 /// How a bucket is opened.
 #[derive(Clone, Copy)]
 struct Access {
@@ -115,7 +113,7 @@ fn probed_client(
         let properties =
             probe.run(&client, &[]).map_err(|source| StartError::Bucket { url: url.to_owned(), source })?;
         for warning in properties.cost_warnings() {
-            tracing::warn!(target: LOG_TARGET, url, "{warning}");
+            tracing::warn!(url, "{warning}");
         }
     }
     Ok(client)

@@ -15,7 +15,6 @@ use ottla_text::shell_word;
 use ottla_types::record::{ScramCredential, ScramMechanism};
 use std::collections::BTreeSet;
 
-const LOG_TARGET: &str = "ottla::storage::first_user";
 /// Rounds of hashing: the default of Kafka's tools.
 const ITERATIONS: u32 = 4096;
 
@@ -33,12 +32,11 @@ pub(super) fn create_if_missing(config: &Config, host: &Host) -> Result<(), Star
     match block_on(host.submit(AlterScram { changes })) {
         Some(Ok(results)) if results.iter().all(Result::is_ok) => {
             tracing::info!(
-                target: LOG_TARGET,
                 users = ?config.first_users.keys(),
                 "created the initial SCRAM users"
             );
         }
-        results => tracing::warn!(target: LOG_TARGET, ?results, "cannot create the initial SCRAM users"),
+        results => tracing::warn!(?results, "cannot create the initial SCRAM users"),
     }
     Ok(())
 }
@@ -82,7 +80,6 @@ pub(super) fn warn_if_missing(config: &Config, settings: &Settings, host: &Host)
         };
         if mechanisms_of_users(host).is_some_and(|used| !mechanisms.iter().any(|name| used.contains(name))) {
             tracing::warn!(
-                target: LOG_TARGET,
                 listener = listener.name,
                 "no client can log in on this listener, because no user has a password for {}: {}",
                 mechanisms.join(" or "),
@@ -106,9 +103,8 @@ fn block_on<T: Send>(work: impl Future<Output = T> + Send) -> Option<T> {
     // The caller may be inside another runtime.
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, look);
-        let thread = thread.inspect_err(
-            |error| tracing::warn!(target: LOG_TARGET, %error, "cannot start a thread to check for users"),
-        );
+        let thread =
+            thread.inspect_err(|error| tracing::warn!(%error, "cannot start a thread to check for users"));
         thread.ok()?.join().ok()?
     })
 }

@@ -106,13 +106,13 @@ fn log_levels_change_what_the_broker_logs() {
         assert_eq!(ended.status, 0, "{line}: {ended:?}");
         ended.out
     };
-    ok("cluster log-levels --set warn --set ottla_broker::tls=Debug");
-    let expected = ["BROKER LOGGER LEVEL", "1 root WARN", "1 ottla_broker::tls DEBUG"];
+    ok("cluster log-levels --set warn --set ottla_broker::security::tls=Debug");
+    let expected = ["BROKER LOGGER LEVEL", "1 root WARN", "1 ottla_broker::security::tls DEBUG"];
     assert_eq!(words(&ok("cluster log-levels root tls")), expected);
     ok("topic create unlogged");
-    ok("cluster log-levels --broker 1 --set root=info --delete ottla_broker::tls");
+    ok("cluster log-levels --broker 1 --set root=info --delete ottla_broker::security::tls");
     let levels: Value = serde_json::from_str(&ok("cluster log-levels tls -o json")).unwrap();
-    assert_eq!(levels, json!([{ "broker": 1, "logger": "ottla_broker::tls", "level": "INFO" }]));
+    assert_eq!(levels, json!([{ "broker": 1, "logger": "ottla_broker::security::tls", "level": "INFO" }]));
     ok("topic create logged");
     assert!(
         run(address, "cluster log-levels --set otla_web=debug", "")

@@ -1,7 +1,7 @@
 //! Reads the SASL settings of a listener: its mechanisms, its users of PLAIN, and its verifier of tokens.
 
+use super::ListenerConfig;
 use super::error::ListenerError;
-use super::{LOGGER, ListenerConfig};
 use crate::security;
 use crate::security::crypto::TokenVerifier;
 use crate::security::login::{LivePlainUsers, LoginOptions, SaslMechanism, USER_FILE_KEY};
@@ -25,7 +25,6 @@ impl ListenerConfig {
         for name in enabled.split(',').map(str::trim).filter(|name| !name.is_empty()) {
             if name == "GSSAPI" {
                 tracing::warn!(
-                    target: LOGGER,
                     listener = self.name,
                     "GSSAPI is not offered, because Ottla does not support Kerberos"
                 );

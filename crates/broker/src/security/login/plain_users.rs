@@ -9,8 +9,6 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Operators set log levels by this name, so it does not follow the path of the module.
-const LOGGER: &str = "ottla_broker::login::plain_users";
 /// The setting with the path of the file.
 pub(crate) const USER_FILE_KEY: &str = "ottla.sasl.plain.users.location";
 
@@ -72,7 +70,7 @@ impl LivePlainUsers {
                 tracing::info!(target: AUDIT_TARGET, listener, ?file, "PLAIN users loaded");
             }
             Err(why) => {
-                tracing::error!(target: LOGGER, listener, "{why}; the previous users remain in effect")
+                tracing::error!(listener, "{why}; the previous users remain in effect")
             }
         }
     }

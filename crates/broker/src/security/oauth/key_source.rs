@@ -12,8 +12,6 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::watch;
 
-/// Operators set log levels by this name, so it does not follow the path of the module.
-const LOGGER: &str = "ottla_broker::oauth::key_source";
 /// How often a file is looked at.
 const FILE_INTERVAL: Duration = Duration::from_secs(10);
 /// Unknown keys lead to one request in this time, also if several clients name them (S-159).
@@ -176,7 +174,7 @@ impl KeyState {
         let from = self.endpoint.name();
         let result = match parsed.and_then(|keys| keys.map_err(|error| error.to_string())) {
             Ok(keys) => {
-                tracing::info!(target: LOGGER, from, keys = keys.len(), "token signing keys loaded");
+                tracing::info!(from, keys = keys.len(), "token signing keys loaded");
                 *self.keys.write() = Arc::new(keys);
                 Ok(())
             }
@@ -191,7 +189,7 @@ impl KeyState {
             } else {
                 "the broker is not ready until it has them"
             };
-            tracing::error!(target: LOGGER, "{why}; {consequence}");
+            tracing::error!("{why}; {consequence}");
         }
         let failure = result.clone().err().filter(|_| !revokes_all);
         self.last_read.send_modify(|last| {
