@@ -120,12 +120,12 @@ pub(super) fn connections(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::R
     let budget =
         |name: &'static str, bytes: u64| -> (Labels<'static>, u64) { (vec![("of", name.into())], bytes) };
     encoder.gauges(
-        "ottla_memory_held_bytes",
+        "ottla_buffer_held_bytes",
         "Bytes held by in-flight requests, and by responses with records that clients have not yet received",
         [budget("requests", memory.requests_held), budget("responses", memory.answers_held)],
     )?;
     encoder.gauges(
-        "ottla_memory_limit_bytes",
+        "ottla_buffer_limit_bytes",
         "Limit on the bytes held by requests and by responses",
         [budget("requests", memory.requests_limit), budget("responses", memory.answers_limit)],
     )?;
@@ -285,11 +285,6 @@ fn tail(metrics: &Metrics, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
         metrics.jobs_for_leader.get(),
     )?;
     encoder.gauge("ottla_runs", "Number of runs", metrics.runs.get())?;
-    encoder.counter(
-        "ottla_rewritten_bytes",
-        "Batch bytes written into runs, counted again on every rewrite",
-        metrics.rewritten.get(),
-    )?;
     encoder.counter(
         "ottla_rewrites_failed",
         "Failed attempts to write runs; each is retried",
