@@ -1,6 +1,7 @@
 //! Times, sizes and bytes as text for people.
 
 use jiff::Timestamp;
+use ottla_admin::times::parse_time_at;
 use ottla_microscope::hex_dump::hex_dump;
 use serde::Serialize;
 use std::borrow::Borrow;
@@ -106,16 +107,11 @@ pub(crate) fn moment(millis: impl Borrow<i64>) -> String {
     }
 }
 
-/// Parses milliseconds since 1970, or a date with an optional time; without an offset it is in UTC.
+/// Parses a time as the commands do. A field for a time has no offsets, so a number needs no `@`.
 pub(crate) fn parse_moment(text: &str) -> Result<i64, String> {
     let text = text.trim();
-    let forms = [text.to_owned(), format!("{text}Z"), format!("{text}T00:00Z")];
-    let date = || forms.iter().find_map(|form| form.parse().ok()).map(Timestamp::as_millisecond);
-    let number = text.parse().ok().map(ottla_admin::times::check_milliseconds).transpose()?;
-    let millis = number.or_else(date).filter(|millis| *millis >= 0);
-    millis.ok_or_else(|| {
-        format!("{text:?} is not a time: use a UTC time such as 2026-11-30 05:20, or milliseconds since 1970")
-    })
+    let time = if text.parse::<i64>().is_ok() { format!("@{text}") } else { text.to_owned() };
+    parse_time_at(&time, Timestamp::now()).map_err(|why| format!("{text:?} is not a time: {why}"))
 }
 
 /// A whole number with thousands separators: `2,004,209`.
@@ -172,6 +168,7 @@ mod tests {
         ] {
             assert_eq!(parse_moment(text), Ok(951_782_400_000), "{text}");
         }
+        assert!(parse_moment("-15m").unwrap() < parse_moment("now").unwrap());
         assert!(["", "-1", "2001-02-29", "noon"].iter().all(|text| parse_moment(text).is_err()));
     }
 

@@ -1,15 +1,12 @@
 //! Positions in a partition and times, as all commands accept them, and their translation to offsets.
 
 use crate::failure::Failure;
+use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp};
-use ottla_admin::times::{as_recent_time, check_milliseconds};
+use ottla_admin::times::{TIME_FORMS, as_recent_time, parse_time_at, time_at, without_zone};
 use ottla_client::{Client, Isolation, Start};
 use std::str::FromStr;
-
-const TIME_FORMS: &str =
-    "a time in 1970 or later, such as now, -15m, -7d, 2026-01-31T12:00Z or @MILLISECONDS";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Position {
@@ -110,16 +107,7 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
     if let Some(time) = without_zone(text) {
         check_is_unambiguous(time)?;
     }
-    let millis = time_at(text, Timestamp::now()).filter(|millis| *millis >= 0);
-    let millis = millis.ok_or_else(|| format!("expected {TIME_FORMS}"))?;
-    if text.starts_with('@') { check_milliseconds(millis) } else { Ok(millis) }
-}
-
-/// The date and time, if the text names no zone.
-fn without_zone(text: &str) -> Option<DateTime> {
-    // The parser of civil times ignores an offset and the name of a zone.
-    let has_zone = text.parse::<Timestamp>().is_ok() || text.contains('[');
-    text.parse().ok().filter(|_| !has_zone)
+    parse_time_at(text, Timestamp::now())
 }
 
 /// Users read local time off their clocks and UTC off Ottla's output, so either may be meant.
@@ -134,35 +122,6 @@ fn check_is_unambiguous(time: DateTime) -> Result<(), String> {
         Err(_) => return Ok(()),
     };
     Err(format!("the time has no zone; write {time}Z for UTC, or {in_local_time} for local time"))
-}
-
-fn time_at(text: &str, now: Timestamp) -> Option<i64> {
-    if let Some(usual) = usual_spelling(text) {
-        return time_at(&usual, now);
-    }
-    let time = if let Some(millis) = text.strip_prefix('@') {
-        return millis.parse().ok();
-    } else if text == "now" {
-        now
-    } else if text.starts_with('-') {
-        now.to_zoned_datetime(TimeZone::UTC).checked_add(text.parse::<Span>().ok()?).ok()?.timestamp()
-    } else if let Ok(time) = text.parse() {
-        time
-    } else {
-        without_zone(text)?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp()
-    };
-    Some(time.as_millisecond())
-}
-
-/// Rewrites the forms that `date`, `git log` and people use: `2 hours ago`, `… 12:00 UTC` and `… 12:00 +0100`.
-fn usual_spelling(text: &str) -> Option<String> {
-    let (first, last) = text.rsplit_once(' ')?;
-    match last {
-        "ago" if !first.starts_with('-') => Some(format!("-{first}")),
-        "UTC" | "GMT" | "Z" => Some(format!("{first}Z")),
-        _ if last.starts_with(['+', '-']) && first.contains(':') => Some(format!("{first}{last}")),
-        _ => None,
-    }
 }
 
 /// Parses a duration into milliseconds.
@@ -190,25 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_absolute_or_before_now() {
-        const DAY: i64 = 86_400_000;
-        let now = Timestamp::from_millisecond(10 * DAY).unwrap();
-        for (text, millis) in [
-            ("now", 10 * DAY),
-            ("-7d", 3 * DAY),
-            ("-1m30s", 10 * DAY - 90_000),
-            ("@5", 5),
-            ("1970-01-02", DAY),
-            ("1970-01-02T00:01Z", DAY + 60_000),
-            ("1970-01-02 00:00:01.5", DAY + 1_500),
-            ("1970-01-02T02:00+02:00", DAY),
-            ("1970-01-02 00:01:00 UTC", DAY + 60_000),
-            ("1970-01-02 02:00:00 +0200", DAY),
-            ("2 seconds ago", 10 * DAY - 2_000),
-            ("3 days ago", 7 * DAY),
-        ] {
-            assert_eq!(time_at(text, now), Some(millis), "{text}");
-        }
+    fn a_duration_may_have_several_units() {
         assert_eq!(parse_duration_ms("1s500ms"), Ok(1_500));
     }
 
