@@ -6,17 +6,16 @@
 //! | a text file: TOML, JSON, PEM, a token | [`decode`] |
 //! | a password, from a file or from standard input | [`first_line`] |
 //! | a properties file | [`read_properties`] |
-//! | another file of Java's, or one whose other lines do not matter | [`decode_or_latin1`] |
+//! | a file whose comments may be in any encoding | [`decode_lossy`] |
 //! | input of any size | [`Utf8Reader`] |
 //!
-//! Each takes UTF-8 with or without a byte order mark (BOM), and UTF-16 and UTF-32 with one. Errors name the source,
+//! Each takes UTF-8 with or without a byte order mark (BOM), and UTF-16 with one. Errors name the source,
 //! the line, the cause and the fix. They never quote the text, which may hold a password.
 //!
 //! [`unescape_json`] serves searches in records, and [`shell_word`] quotes a user's text in a suggested command.
 
 #![forbid(unsafe_code)]
 
-mod encoding;
 mod error;
 mod json;
 mod properties;
@@ -24,10 +23,9 @@ mod shell;
 mod stream;
 mod whole;
 
-pub use encoding::Encoding;
 pub use error::TextError;
 pub use json::unescape_json;
 pub use properties::{parse_properties, parse_property_value, read_properties};
 pub use shell::shell_word;
 pub use stream::Utf8Reader;
-pub use whole::{decode, decode_or_latin1, first_line};
+pub use whole::{decode, decode_lossy, first_line, has_bom};

@@ -1,6 +1,7 @@
 //! The format of `java.util.Properties`, which Kafka's brokers and clients use for their configuration files.
 
-use crate::{TextError, decode_or_latin1};
+use crate::whole::NOT_UNICODE;
+use crate::{TextError, decode_lossy};
 use std::collections::BTreeMap;
 
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
@@ -8,22 +9,25 @@ const SEPARATORS: [char; 2] = ['=', ':'];
 /// It does not quote the text, which may hold a password.
 const MALFORMED_ESCAPE: &str = r"\u needs the four hex digits of a character; write a backslash as \\";
 
-/// Reads a properties file. Java reads every line as Latin-1. This function does so for the lines that are not UTF-8,
-/// so both `é` of a UTF-8 editor and `é` of `Properties.store` are `é`, and a comment never changes another line.
+/// Reads a properties file. Unlike Java, it reads UTF-8, and takes Latin-1 only in comments.
 ///
 /// # Errors
-/// Those of [`decode_or_latin1`] and [`parse_properties`].
+/// Those of [`decode_lossy`] and [`parse_properties`].
 pub fn read_properties(source: &str, bytes: &[u8]) -> Result<BTreeMap<String, String>, TextError> {
-    parse_properties(source, &decode_or_latin1(source, bytes)?)
+    parse_properties(source, &decode_lossy(source, bytes)?)
 }
 
 /// Reads a text as Java's `Properties.load` does: `=`, `:` or a blank ends a name, `#` and `!` begin comments, and a
 /// backslash begins an escape or continues the line.
 ///
 /// # Errors
-/// A `\u` escape is malformed, or is half of a surrogate pair. The message names `source` and the line.
+/// A `\u` escape is malformed, or is half of a surrogate pair; or an entry has U+FFFD from [`decode_lossy`]. The message
+/// names `source` and the line.
 pub fn parse_properties(source: &str, text: &str) -> Result<BTreeMap<String, String>, TextError> {
     let entry = |(number, line): (usize, String)| {
+        if line.contains(char::REPLACEMENT_CHARACTER) {
+            return Err(TextError::new(source, format!("line {number}: {NOT_UNICODE}")));
+        }
         let (name, value) = split_entry(&line);
         let malformed = || TextError::new(source, format!("line {number}: {MALFORMED_ESCAPE}"));
         unescape(name).zip(unescape(value)).ok_or_else(malformed)
@@ -136,9 +140,11 @@ mod tests {
     }
 
     #[test]
-    fn each_line_is_utf_8_or_latin_1() {
-        let read = read_properties("x", b"\xef\xbb\xbfa=\xc3\xa9\r\n# M\xfcller\r\nb=\xe9").unwrap();
+    fn latin_1_is_ignored_in_a_comment_and_refused_in_an_entry() {
+        let read = read_properties("x", b"\xef\xbb\xbfa=\xc3\xa9\r\n# M\xfcller\r\nb=\\u00e9").unwrap();
         assert_eq!(read, [("a".into(), "é".into()), ("b".into(), "é".into())].into());
+        let error = read_properties("x", b"# M\xfcller\nb=\xe9").unwrap_err().to_string();
+        assert!(error.starts_with("x: line 2: it is not UTF-8"), "{error}");
     }
 
     /// The expected values are the output of `Properties.load` of OpenJDK 17.

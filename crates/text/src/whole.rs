@@ -1,27 +1,41 @@
 //! Texts that fit into memory.
 
-use crate::{Encoding, TextError, Utf8Reader};
-use std::borrow::Cow;
+use crate::{TextError, Utf8Reader};
+use encoding_rs::{Encoding, UTF_8};
 use std::io::{BufRead, Read};
 
 /// Far more than a password or a token. It stops a wrong file, such as a device, from filling the memory.
 const LONGEST_FIRST_LINE_BYTES: u64 = 1 << 20;
+/// UTF-16 without a BOM is valid UTF-8, so only its zeros keep a password from being misread.
+const HAS_ZERO: &str = "it contains a zero byte, so it is not text, or is UTF-32, or UTF-16 without a byte order mark; \
+    save it as UTF-8";
+pub(crate) const NOT_UNICODE: &str =
+    "it is not UTF-8, but may be Latin-1 or Windows-1252; save the text as UTF-8";
 
 /// The text of `bytes`, with `\n` for each of `\n`, `\r\n` and `\r`. A BOM is removed at the start of every line,
 /// because concatenated files have several. Errors call the input `name`.
 ///
 /// # Errors
-/// The bytes are in another encoding, in UTF-16 or UTF-32 without a BOM, or are no text.
+/// The bytes are in another encoding, in UTF-16 without a BOM, or are no text.
 pub fn decode(name: &str, bytes: &[u8]) -> Result<String, TextError> {
-    join_lines(name, &to_utf8(name, bytes)?, |_| None)
+    let (text, is_lossy) = to_text(name, bytes)?;
+    if is_lossy {
+        refuse(name, &text, char::REPLACEMENT_CHARACTER, NOT_UNICODE)?;
+    }
+    Ok(text)
 }
 
-/// As [`decode`], but a line that is not UTF-8 is read as Latin-1 (ISO 8859-1).
+/// As [`decode`], but malformed characters become U+FFFD. The caller must refuse that in the parts that it uses.
 ///
 /// # Errors
-/// The bytes are in UTF-16 or UTF-32 without a BOM, or are no text.
-pub fn decode_or_latin1(name: &str, bytes: &[u8]) -> Result<String, TextError> {
-    join_lines(name, &to_utf8(name, bytes)?, |line| Some(line.iter().copied().map(char::from).collect()))
+/// The bytes are in UTF-16 without a BOM, or are no text.
+pub fn decode_lossy(name: &str, bytes: &[u8]) -> Result<String, TextError> {
+    Ok(to_text(name, bytes)?.0)
+}
+
+/// Whether `bytes` begin with the BOM of UTF-8 or UTF-16.
+pub fn has_bom(bytes: &[u8]) -> bool {
+    Encoding::for_bom(bytes).is_some()
 }
 
 /// The first line without its line end, as of a password file. Blanks are part of it. It does not wait for later
@@ -32,94 +46,66 @@ pub fn decode_or_latin1(name: &str, bytes: &[u8]) -> Result<String, TextError> {
 pub fn first_line(name: &str, input: impl BufRead) -> Result<String, TextError> {
     let mut line = Vec::new();
     let reader = Utf8Reader::new(input).map_err(|error| TextError::new(name, error))?;
-    let mut reader = reader.take(LONGEST_FIRST_LINE_BYTES);
+    let is_converted = reader.converts().is_some();
+    let mut reader = reader.text.take(LONGEST_FIRST_LINE_BYTES);
     reader.read_until(b'\n', &mut line).map_err(|error| TextError::new(name, error))?;
     if reader.limit() == 0 {
         return Err(TextError::new(name, "line 1 is longer than 1 MiB; check that this is the right file"));
     }
-    refuse_missing_bom(name, &line)?;
-    join_lines(name, lines(&line).next().unwrap_or_default(), |_| None)
-}
-
-fn to_utf8<'a>(name: &str, bytes: &'a [u8]) -> Result<Cow<'a, [u8]>, TextError> {
-    if matches!(Encoding::from_bom(bytes), None | Some(Encoding::Utf8)) {
-        return refuse_missing_bom(name, bytes).map(|()| bytes.into());
+    let line = decode(name, &line)?.lines().next().unwrap_or_default().to_owned();
+    if is_converted {
+        refuse(name, &line, char::REPLACEMENT_CHARACTER, "it is not valid UTF-16; save the text as UTF-8")?;
     }
-    let mut text = Vec::with_capacity(bytes.len());
-    let read = Utf8Reader::new(bytes).and_then(|mut reader| reader.read_to_end(&mut text));
-    read.map(|_| text.into()).map_err(|error| TextError::new(name, error))
+    Ok(line)
 }
 
-fn refuse_missing_bom(name: &str, bytes: &[u8]) -> Result<(), TextError> {
-    let Some(encoding) = Encoding::without_bom(bytes) else { return Ok(()) };
-    let fix = format!("save it as UTF-8, or convert it with iconv -f {encoding} -t UTF-8");
-    Err(TextError::new(name, format!("the text looks like {encoding} without a byte order mark; {fix}")))
+/// Also returns whether a malformed character was replaced.
+fn to_text(name: &str, bytes: &[u8]) -> Result<(String, bool), TextError> {
+    let (text, _, is_lossy) = UTF_8.decode(bytes);
+    let text = text.replace("\r\n", "\n").replace('\r', "\n").replace("\n\u{feff}", "\n");
+    refuse(name, &text, '\0', HAS_ZERO)?;
+    Ok((text, is_lossy))
 }
 
-/// The lines without their ends. After a final line end there is an empty one.
-fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let mut remaining = Some(bytes);
-    std::iter::from_fn(move || {
-        let bytes = remaining.take()?;
-        let Some(end) = bytes.iter().position(|byte| matches!(byte, b'\n' | b'\r')) else {
-            return Some(bytes);
-        };
-        remaining = Some(bytes[end..].strip_prefix(b"\r\n").unwrap_or(&bytes[end + 1..]));
-        Some(&bytes[..end])
-    })
-}
-
-/// `fallback` reads a line that is not UTF-8.
-fn join_lines(name: &str, bytes: &[u8], fallback: fn(&[u8]) -> Option<String>) -> Result<String, TextError> {
-    let mut text = String::with_capacity(bytes.len());
-    for (index, line) in lines(bytes).enumerate() {
-        let wrong = |reason: &str| TextError::new(name, format!("line {}: {reason}", index + 1));
-        let line = line.strip_prefix(Encoding::Utf8.bom()).unwrap_or(line);
-        if line.contains(&0) {
-            return Err(wrong(
-                "it contains a zero byte, so it is not text, or is partly UTF-16; check the file, and save it as UTF-8",
-            ));
-        }
-        if index > 0 {
-            text.push('\n');
-        }
-        match str::from_utf8(line) {
-            Ok(line) => text.push_str(line),
-            Err(_) => text.push_str(&fallback(line).ok_or_else(|| {
-                wrong("it is not UTF-8, but may be Latin-1 or Windows-1252; save the text as UTF-8")
-            })?),
-        }
+/// Fails at the first line that contains `character`.
+fn refuse(name: &str, text: &str, character: char, reason: &str) -> Result<(), TextError> {
+    match text.lines().position(|line| line.contains(character)) {
+        Some(index) => Err(TextError::new(name, format!("line {}: {reason}", index + 1))),
+        None => Ok(()),
     }
-    Ok(text)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn every_encoding_and_line_end_gives_the_same_text() {
-        let clean = " pä ss😀 \n\nŽofie\n";
-        for (encoding, end) in
-            Encoding::ALL.into_iter().flat_map(|e| ["\n", "\r\n", "\r"].map(|end| (e, end)))
-        {
-            let bytes = [encoding.bom(), &encoding.encode(&clean.replace('\n', end))].concat();
-            assert_eq!(decode("f", &bytes).unwrap(), clean, "{encoding} {end:?}");
-            assert_eq!(decode_or_latin1("f", &bytes).unwrap(), clean, "{encoding} {end:?}");
-            assert_eq!(first_line("f", &bytes[..]).unwrap(), " pä ss😀 ", "{encoding} {end:?}");
-        }
-        assert_eq!(decode("f", "\u{feff}a\n\u{feff}b".as_bytes()).unwrap(), "a\nb");
-        assert_eq!(first_line("f", &b""[..]).unwrap(), "");
-        assert_eq!(first_line("f", &b"a\r\xff\0"[..]).unwrap(), "a");
+    fn utf16(text: &str) -> [Vec<u8>; 2] {
+        [u16::to_le_bytes, u16::to_be_bytes].map(|bytes| text.encode_utf16().flat_map(bytes).collect())
     }
 
     #[test]
-    fn a_missing_bom_is_named() {
-        for encoding in Encoding::ALL.into_iter().filter(|encoding| *encoding != Encoding::Utf8) {
-            let bytes = encoding.encode("hunter2 é\r\n");
-            for read in [decode("f", &bytes), decode_or_latin1("f", &bytes), first_line("f", &bytes[..])] {
-                let error = read.unwrap_err().to_string();
-                assert!(error.starts_with(&format!("f: the text looks like {encoding} without")), "{error}");
+    fn every_encoding_and_line_end_gives_the_same_text() {
+        let clean = " pä 上s😀 \n\nŽofie\n";
+        for end in ["\n", "\r\n", "\r"] {
+            let marked = format!("\u{feff}{}", clean.replace('\n', end));
+            for bytes in utf16(&marked).into_iter().chain([marked.into(), clean.replace('\n', end).into()]) {
+                assert_eq!(decode("f", &bytes).unwrap(), clean, "{bytes:?}");
+                assert_eq!(decode_lossy("f", &bytes).unwrap(), clean, "{bytes:?}");
+                assert_eq!(first_line("f", &bytes[..]).unwrap(), " pä 上s😀 ", "{bytes:?}");
+            }
+        }
+        assert_eq!(decode("f", "\u{feff}a\n\u{feff}b".as_bytes()).unwrap(), "a\nb");
+        assert_eq!(first_line("f", &b""[..]).unwrap(), "");
+        assert_eq!(first_line("f", &b"a\n\xff\0"[..]).unwrap(), "a");
+    }
+
+    #[test]
+    fn utf_32_and_a_missing_bom_are_named() {
+        let utf32 = [u32::to_le_bytes, u32::to_be_bytes]
+            .map(|bytes| "\u{feff}hunter2\r\n".chars().map(u32::from).flat_map(bytes).collect());
+        for bytes in utf16("hunter2 é\r\n").into_iter().chain(utf32) {
+            for read in [decode("f", &bytes), decode_lossy("f", &bytes), first_line("f", &bytes[..])] {
+                assert_eq!(read.unwrap_err().to_string(), format!("f: line 1: {HAS_ZERO}"));
             }
         }
     }
@@ -131,6 +117,9 @@ mod tests {
             assert!(error.starts_with("f: line 2: ") && error.contains(cause), "{error}");
             assert!(!error.contains("hunter"), "{error}");
         }
+        assert!(
+            first_line("f", &b"\xff\xfea\0\0\xd8b\0"[..]).unwrap_err().reason.contains("not valid UTF-16")
+        );
         let endless = std::io::BufReader::new(std::io::repeat(b'a'));
         assert!(first_line("f", endless).unwrap_err().reason.contains("longer than"));
     }

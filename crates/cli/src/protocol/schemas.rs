@@ -57,7 +57,7 @@ fn ends_with(path: &Path, ending: &str) -> bool {
 fn add(path: &Path, texts: &mut Texts) -> io::Result<()> {
     let name = path.display().to_string();
     // Only comments and descriptions have other characters than ASCII.
-    let text = ottla_text::decode_or_latin1(&name, &fs::read(path)?).map_err(io::Error::other)?;
+    let text = ottla_text::decode_lossy(&name, &fs::read(path)?).map_err(io::Error::other)?;
     texts.push((name, text));
     Ok(())
 }

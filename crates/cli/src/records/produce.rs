@@ -1,7 +1,6 @@
 //! `ottla produce`: sends standard input or files as records.
 
 mod console_flags;
-mod encoding;
 mod input;
 mod json_record;
 mod json_stream;
@@ -61,7 +60,7 @@ pub(crate) struct Produce {
     /// Split records at DELIM instead of at \n or \r\n. DELIM may contain \n, \t, \0 and \xNN.
     #[arg(short = 'D', long, value_name = "DELIM", value_parser = delimiter)]
     delimiter: Option<Bytes>,
-    /// Do not treat the input as text: keep byte order marks, UTF-16, and the \r before \n.
+    /// Do not treat the input as text: keep byte order marks, UTF-16, zero bytes, and the \r before \n.
     #[arg(long)]
     exact: bool,
     /// Key for every record. Records with the same key go to the same partition and stay in order.

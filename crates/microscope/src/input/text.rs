@@ -1,7 +1,6 @@
 //! Decides whether an input is text, and removes what terminals, web pages and chats add to it.
 
 use super::{Form, InputError, InputOptions, frames};
-use ottla_text::Encoding;
 
 const ESCAPE: char = '\u{1b}';
 /// A shorter message may look like UTF-16 by chance.
@@ -9,16 +8,16 @@ const SHORTEST_WIDE_TEXT_BYTES: usize = 16;
 
 /// The text of an input, or none if it is binary.
 pub(super) fn of(input: &[u8], options: &InputOptions) -> Result<Option<String>, InputError> {
-    let has_bom = Encoding::from_bom(input).is_some();
-    let is_wide = input.len() >= SHORTEST_WIDE_TEXT_BYTES && Encoding::without_bom(input).is_some();
-    // The BOM of UTF-32BE is also the size of a frame.
-    let is_text = is_printable(input) || ((has_bom || is_wide) && frames::likeness(input) == 0);
+    // UTF-16 has zeros, and decoding it names the cause if its byte order mark is missing.
+    let is_wide = input.len() >= SHORTEST_WIDE_TEXT_BYTES && input.split(|byte| *byte == 0).all(is_printable);
+    let is_text =
+        is_printable(input) || ((ottla_text::has_bom(input) || is_wide) && frames::likeness(input) == 0);
     if options.form.is_none() && (input.is_empty() || !is_text) {
         return Ok(None);
     }
-    match ottla_text::decode_or_latin1("", input) {
+    match ottla_text::decode_lossy("", input) {
         Ok(text) => Ok(Some(clean(&text))),
-        Err(_) if has_bom && options.form.is_none() && (options.is_body || input[0] == 0) => Ok(None),
+        Err(_) if options.form.is_none() && (options.is_body || input[0] == 0) => Ok(None),
         Err(error) => Err(InputError { reason: error.reason, forms: vec![Form::Raw] }),
     }
 }

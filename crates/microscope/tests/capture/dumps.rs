@@ -3,8 +3,9 @@
 #![expect(clippy::disallowed_methods, reason = "the test reads a folder of samples")]
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use ottla_microscope::hex_dump::hex_dump;
-use ottla_microscope::input::{Content, Form, InputError, InputOptions, hex, read};
+use ottla_microscope::input::{Content, Form, InputError, InputOptions, read};
 use proptest::prelude::*;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,7 @@ fn content(input: impl AsRef<[u8]>, options: InputOptions) -> Result<Content, In
 
 /// The parts in hex, separated by blanks.
 fn parts(input: impl AsRef<[u8]>, options: InputOptions) -> Result<String, InputError> {
-    Ok(content(input, options)?.parts.iter().map(|part| hex(part)).collect::<Vec<_>>().join(" "))
+    Ok(content(input, options)?.parts.iter().map(|part| HEXLOWER.encode(part)).collect::<Vec<_>>().join(" "))
 }
 
 fn reason(input: impl AsRef<[u8]>) -> String {
@@ -66,7 +67,7 @@ fn misread(samples: &[(String, String)], expected: &str) -> Vec<String> {
 fn every_tool_gives_the_bytes_of_the_frame() {
     let samples = samples("frame");
     assert!(samples.len() >= 60);
-    let wrong = misread(&samples, &hex(FRAME));
+    let wrong = misread(&samples, &HEXLOWER.encode(FRAME));
     assert!(wrong.is_empty(), "{wrong:#?}");
     assert_eq!(content(FRAME, FRAMES).unwrap().form, Form::Raw);
 }
@@ -168,7 +169,7 @@ fn text_is_never_a_frame() {
     assert!(reason("00000000: 4745 5420 2f20 4854 5450  GET / HTTP").contains("\"GET / HTTP\""));
     assert!(
         reason("00 00 00 0a".encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>())
-            .contains("UTF-16LE")
+            .contains("UTF-16 without a byte order mark")
     );
     assert_eq!(parts("GET /", InputOptions { form: Some(Form::Raw), ..FRAMES }).unwrap(), "474554202f");
     assert_eq!(parts("_-8", InputOptions { form: Some(Form::Base64), ..FRAMES }).unwrap(), "ffef");
@@ -177,9 +178,9 @@ fn text_is_never_a_frame() {
 #[test]
 fn binary_input_that_resembles_text_stays_binary() {
     let size_like_a_bom = b"\0\0\xfe\xff\0\x03\0\x01\0\0\0\x07";
-    assert_eq!(parts(size_like_a_bom, FRAMES).unwrap(), hex(size_like_a_bom));
+    assert_eq!(parts(size_like_a_bom, FRAMES).unwrap(), HEXLOWER.encode(size_like_a_bom));
     for body in [&b"\xff\xff"[..], b"\xff\xfe\0\0\0", b"\0a\0b"] {
-        assert_eq!(parts(body, BODY).unwrap(), hex(body));
+        assert_eq!(parts(body, BODY).unwrap(), HEXLOWER.encode(body));
     }
 }
 
@@ -204,7 +205,7 @@ fn an_ambiguous_text_needs_its_form() {
 fn the_start_of_a_frame_is_read_as_the_whole_frame_is() {
     for name in ["xxd", "xxd-e", "hexdump", "hexdump-canonical", "od", "od-x", "od-tx4", "od-c"] {
         let start = sample(&format!("frame/{name}")).lines().take(2).collect::<Vec<_>>().join("\n");
-        assert_eq!(parts(start, FRAMES).unwrap(), hex(&FRAME[..32]), "{name}");
+        assert_eq!(parts(start, FRAMES).unwrap(), HEXLOWER.encode(&FRAME[..32]), "{name}");
     }
 }
 
@@ -243,6 +244,6 @@ proptest! {
 fn a_hex_dump_equals_that_of_hexdump_and_is_read_back() {
     let dump = hex_dump(FRAME);
     assert_eq!(format!("{dump}{:08x}\n", FRAME.len()), sample("frame/hexdump-canonicalv"));
-    assert_eq!(parts(dump, FRAMES).unwrap(), hex(FRAME));
+    assert_eq!(parts(dump, FRAMES).unwrap(), HEXLOWER.encode(FRAME));
     assert_eq!(hex_dump(b""), "");
 }

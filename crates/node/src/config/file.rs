@@ -14,7 +14,7 @@ impl Config {
     pub fn merge_file(&mut self, path: &Path) -> Result<(), BadConfig> {
         let source = format!("config file {}", path.display());
         let bytes = std::fs::read(path).map_err(|error| BadConfig::new(&source, error.to_string()))?;
-        let text = ottla_text::decode_or_latin1(&source, &bytes).map_err(bad_text)?;
+        let text = ottla_text::decode_lossy(&source, &bytes).map_err(bad_text)?;
         let is_toml = match path.extension().map(|ending| ending.to_ascii_lowercase()) {
             Some(ending) if ending == "properties" => false,
             Some(ending) if ending == "toml" => true,
@@ -43,6 +43,12 @@ impl Config {
             let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
             BadConfig::new(source, format!("line {}: {}", before.split('\n').count(), error.message()))
         })?;
+        if table.to_string().contains(char::REPLACEMENT_CHARACTER) {
+            return Err(BadConfig::new(
+                source,
+                "a key or value is not UTF-8, but may be Latin-1; save the file as UTF-8",
+            ));
+        }
         if table.contains_key("data") && table.get("memory").and_then(toml::Value::as_bool) == Some(true) {
             return Err(BadConfig::new(source, "'memory' cannot be used with 'data': remove one of them"));
         }

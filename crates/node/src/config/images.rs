@@ -32,10 +32,17 @@ pub(super) fn is_script_variable(variable: &str) -> bool {
 
 /// The text of a file that a variable names. Errors name both.
 pub(super) fn read_text(variable: &str, path: &Path) -> Result<String, BadConfig> {
+    read_with(ottla_text::decode, variable, path)
+}
+
+fn read_with(
+    decode: fn(&str, &[u8]) -> Result<String, ottla_text::TextError>,
+    variable: &str,
+    path: &Path,
+) -> Result<String, BadConfig> {
     let name = path.display().to_string();
     let bytes = std::fs::read(path).map_err(|error| format!("{name}: {error}"));
-    let text = bytes
-        .and_then(|bytes| ottla_text::decode_or_latin1(&name, &bytes).map_err(|error| error.to_string()));
+    let text = bytes.and_then(|bytes| decode(&name, &bytes).map_err(|error| error.to_string()));
     text.map_err(|why| BadConfig::new(source(variable), why))
 }
 
@@ -174,7 +181,9 @@ impl<'a> Image<'a> {
 
     /// Takes the users of PLAIN from the sections `KafkaServer` and `<listener>.KafkaServer`.
     pub(super) fn read_jaas_file(&mut self, variable: &str, path: &Path) -> Result<(), BadConfig> {
-        let file = JaasFile::parse(&read_text(variable, path)?, &self.system_properties())
+        // Java also reads this file as UTF-8, and replaces what is malformed.
+        let text = read_with(ottla_text::decode_lossy, variable, path)?;
+        let file = JaasFile::parse(&text, &self.system_properties())
             .map_err(|error| BadConfig::new(source(variable), format!("{}: {error}", path.display())))?;
         let line = |section: &JaasSection| match section.module(LoginModule::Plain) {
             Some(module) => module.to_line(),

@@ -31,18 +31,30 @@ fn text_gives_the_same_records_however_it_was_saved() {
     for (input, note) in [
         (windows.into(), ""),
         ("\u{feff}a:Žofie\n\u{feff}b:上😀".into(), ""),
-        ("a:Žofie\rb:上😀\r".into(), r"end with \r alone"),
         (utf16(windows), "is UTF-16LE"),
         (windows.encode_utf16().flat_map(u16::to_be_bytes).collect(), "is UTF-16BE"),
-        (windows.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect(), "is UTF-32LE"),
     ] {
         let (ended, records) = produce(&broker, "-K :", &input, "-f %k=%s;");
         assert_eq!((ended.status, records.as_str()), (0, "a=Žofie;b=上😀;"), "{ended:?}");
         assert!(ended.err.contains(note) && ended.err.is_empty() == note.is_empty(), "{ended:?}");
     }
-    let (ended, records) = produce(&broker, "", &utf16("one\r\ntwo\r\n"), "-f %s;");
-    assert!(ended.status == 1 && ended.err.contains("UTF-16LE without") && ended.err.contains("--exact"));
-    assert_eq!(records, "");
+}
+
+#[test]
+fn input_that_would_be_misread_is_refused_unless_it_is_sent_exactly() {
+    let broker = TestBroker::new();
+    for (input, cause) in [
+        (utf16("one\r"), "UTF-16 without a byte order mark"),
+        ("\u{feff}one".chars().flat_map(|c| u32::from(c).to_le_bytes()).collect(), "UTF-32"),
+        (b"one\rtwo\r".into(), r"end with \r alone"),
+        (b"\xff\xfe\x00\xd8\x01\x02\x03\x04".into(), "not valid UTF-16"),
+        (b"\xef\xbb\xbf\0\x01".into(), "binary"),
+    ] {
+        let (ended, records) = produce(&broker, "", &input, "-f %s;");
+        assert!(ended.status == 1 && ended.err.contains(cause) && ended.err.contains("--exact"), "{ended:?}");
+        assert_eq!(records, "");
+        assert_eq!(produce(&broker, "--exact", &input, "--hex -f %s;").1, hex(&input) + ";");
+    }
 }
 
 #[test]
@@ -50,10 +62,6 @@ fn other_bytes_are_sent_exactly() {
     let broker = TestBroker::new();
     for (flags, input) in [
         ("", &b"M\xfcller"[..]),
-        ("", b"\x08\x01\r\x02"),
-        ("", b"\xff\xfe\x00\xd8\x01\x02\x03\x04"),
-        ("", b"\xff\xfe\x01\x02"),
-        ("", b"\xef\xbb\xbf\0\x01"),
         ("--exact", b"\xef\xbb\xbfa\rb\r"),
         ("--exact", b"o\0n\0e\0s\0"),
         ("-i whole", b"\xff\xfea\0\r\0\n\0"),

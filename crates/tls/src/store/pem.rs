@@ -38,7 +38,7 @@ pub(super) fn key_entry(bytes: &[u8], password: &str) -> Result<Option<KeyEntry>
 }
 
 fn text(bytes: &[u8]) -> Result<Zeroizing<String>, String> {
-    let text = ottla_text::decode_or_latin1("", bytes);
+    let text = ottla_text::decode_lossy("", bytes);
     text.map(Zeroizing::new).map_err(|error| format!("it is not PEM, DER, PKCS12 or JKS: {error}"))
 }
 

@@ -1,11 +1,10 @@
 //! Reads standard input or files on a thread of its own, and splits the bytes into one chunk for each record.
 
-use super::encoding::Sample;
 use super::json_stream::JsonStream;
 use crate::failure::Failure;
 use crate::output::terminal::say;
 use bytes::Bytes;
-use ottla_text::{Encoding, Utf8Reader};
+use ottla_text::Utf8Reader;
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
@@ -17,6 +16,7 @@ use tokio::sync::mpsc;
 const CHUNKS_AHEAD: usize = 10_000;
 /// The default limit of a broker for a whole request. It stops input without delimiters from filling the memory.
 const LARGEST_CHUNK_MIB: u64 = 100;
+const BOM: &[u8] = "\u{feff}".as_bytes();
 
 /// Where a record ends.
 #[derive(Clone)]
@@ -89,49 +89,50 @@ impl Input {
         })
     }
 
-    fn read_one(
-        &self,
-        mut reader: impl BufRead,
-        source: Arc<str>,
-        sender: &ChunkSender,
-    ) -> Result<(), Failure> {
-        let mut chunks =
-            Chunker { source: Arc::clone(&source), split: self.split.clone(), encoding: None, sender };
+    fn read_one(&self, reader: impl BufRead, source: Arc<str>, sender: &ChunkSender) -> Result<(), Failure> {
+        let chunker = |reading| Chunker { source: Arc::clone(&source), split: &self.split, reading, sender };
         if self.is_exact {
-            return chunks.send_all(reader);
+            return chunker(Reading::Exact).send_all(reader);
         }
-        let sample = Sample::take(&mut reader).map_err(|error| unreadable(&source, &error))?;
-        if !matches!(&self.split, Split::At(delimiter) if delimiter.contains(&0)) {
-            sample.refuse_unmarked(&source)?;
-        }
-        chunks.encoding = sample.marked_encoding(&source);
-        if matches!(self.split, Split::Lines) && sample.has_only_returns() {
-            say(format!(r"the lines of {source} end with \r alone; --exact ends records only at \n"));
-            chunks.split = Split::At(Bytes::from_static(b"\r"));
-        }
-        // A terminal would wait for a second Ctrl-D.
-        let rest = reader.take(if sample.0.is_empty() { 0 } else { u64::MAX });
-        let reader = sample.0.as_slice().chain(rest);
-        match chunks.encoding {
-            Some(_) => chunks.send_all(Utf8Reader::new(reader).map_err(|error| unreadable(&source, &error))?),
-            None => chunks.send_all(reader),
-        }
+        let reader = Utf8Reader::new(reader).map_err(|error| unreadable(&source, &error))?;
+        let reading = match reader.converts() {
+            Some(encoding) => {
+                say(format!(
+                    "{source} is {encoding} and is sent as UTF-8; use --exact to keep the original bytes"
+                ));
+                Reading::Converted
+            }
+            None if reader.has_bom() => Reading::Marked,
+            None => Reading::Unmarked,
+        };
+        chunker(reading).send_all(reader.text)
     }
+}
+
+/// How the bytes of a file are taken.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reading {
+    Exact,
+    /// As text without a byte order mark.
+    Unmarked,
+    /// As UTF-8 with one.
+    Marked,
+    /// As UTF-16.
+    Converted,
 }
 
 /// Splits one file.
 struct Chunker<'a> {
     source: Arc<str>,
-    split: Split,
-    /// The encoding that its byte order mark named.
-    encoding: Option<Encoding>,
+    split: &'a Split,
+    reading: Reading,
     sender: &'a ChunkSender,
 }
 
 impl Chunker<'_> {
     fn send_all(&self, mut reader: impl BufRead) -> Result<(), Failure> {
         let source = &self.source;
-        let mut json = match &self.split {
+        let mut json = match self.split {
             Split::Json(delimiter) => Some(JsonStream::new(delimiter)),
             _ => None,
         };
@@ -157,6 +158,11 @@ impl Chunker<'_> {
             }
             content.truncate(content.len() - delimiter_bytes);
             let number = json.as_ref().map_or(number, |json| json.line);
+            if let Some(why) = self.why_not_text(&content, number == 1 && delimiter_bytes == 0) {
+                return Err(Failure::new(format!("{source}: record {number} {why}")).remedy(
+                    "Save the text as UTF-8 with \\n after each line; if it is not text, add --exact.",
+                ));
+            }
             let chunk = self.chunk(content, number, (LARGEST_CHUNK_MIB << 20) - limited.limit());
             if self.sender.blocking_send(Ok(chunk)).is_err() || (delimiter_bytes == 0 && json.is_none()) {
                 break;
@@ -165,18 +171,30 @@ impl Chunker<'_> {
         Ok(())
     }
 
+    /// Finds input that would be sent as other records than its author sees in it.
+    fn why_not_text(&self, content: &[u8], is_whole_input: bool) -> Option<&'static str> {
+        let is_replaced = || String::from_utf8_lossy(content).contains(char::REPLACEMENT_CHARACTER);
+        match self.reading {
+            Reading::Exact => None,
+            _ if content.contains(&0) => {
+                Some("has a zero byte, so it is binary, or UTF-32, or UTF-16 without a byte order mark")
+            }
+            _ if is_whole_input && matches!(self.split, Split::Lines) && content.contains(&b'\r') => {
+                Some(r"has lines that end with \r alone")
+            }
+            Reading::Converted if is_replaced() => Some("is not valid UTF-16"),
+            _ => None,
+        }
+    }
+
     fn chunk(&self, content: Vec<u8>, number: u64, read_bytes: u64) -> Chunk {
         let mut content = Bytes::from(content);
         // Concatenated files have a byte order mark each.
-        if self.encoding.is_some() && content.starts_with(Encoding::Utf8.bom()) {
-            content = content.slice(Encoding::Utf8.bom().len()..);
+        if matches!(self.reading, Reading::Marked | Reading::Converted) && content.starts_with(BOM) {
+            content = content.slice(BOM.len()..);
         }
         // This is exact for ASCII, and serves only to show progress.
-        let input_bytes = match self.encoding {
-            None | Some(Encoding::Utf8) => read_bytes,
-            Some(Encoding::Utf16Le | Encoding::Utf16Be) => 2 * read_bytes,
-            Some(Encoding::Utf32Le | Encoding::Utf32Be) => 4 * read_bytes,
-        };
+        let input_bytes = if self.reading == Reading::Converted { 2 * read_bytes } else { read_bytes };
         Chunk { content, source: Arc::clone(&self.source), number, input_bytes }
     }
 }
