@@ -1,6 +1,15 @@
 //! Offsets in columns: the CSV of `kafka-consumer-groups --export`, rpk's lines, or a spreadsheet with a heading.
+//!
+//! The first row decides the layout, and every other row must have it. The result resets a group, so an error is safer
+//! than a guess.
 
 use super::{Entry, SavedOffset, whole_number};
+use csv::{ReaderBuilder, StringRecord};
+
+/// Only rpk separates with a space, and it writes no heading.
+const SEPARATORS: [u8; 4] = *b",;\t ";
+const OFFSET_HEADINGS: [&str; 6] =
+    ["offset", "new-offset", "committed", "committed-offset", "current-offset", "start"];
 
 /// The position of each field in a row.
 struct Columns {
@@ -13,135 +22,92 @@ struct Columns {
 }
 
 impl Columns {
-    fn of_heading(names: &[String]) -> Option<Columns> {
-        let find =
-            |name: &str| names.iter().position(|own| own.replace(['_', ' '], "-").eq_ignore_ascii_case(name));
-        let offset_names =
-            ["new-offset", "offset", "committed", "committed-offset", "current-offset", "start"];
-        Some(Columns {
-            group: find("group"),
-            topic: find("topic")?,
-            partition: find("partition")?,
-            offset: offset_names.into_iter().find_map(find)?,
-            metadata: find("metadata"),
-            count: names.len(),
+    fn of_heading(heading: &StringRecord) -> Result<Columns, String> {
+        let find = |wanted: &[&str]| {
+            let is_wanted =
+                |name: &str| wanted.contains(&&*name.trim().to_lowercase().replace(['_', ' '], "-"));
+            match Vec::from_iter((0..heading.len()).filter(|index| is_wanted(&heading[*index])))[..] {
+                [] => Ok(None),
+                [index] => Ok(Some(index)),
+                [one, other, ..] => {
+                    Err(format!("it has both {:?} and {:?}; remove one", &heading[one], &heading[other]))
+                }
+            }
+        };
+        let require =
+            |wanted: &[&str]| find(wanted)?.ok_or_else(|| format!("it has no column {:?}", wanted[0]));
+        Ok(Columns {
+            group: find(&["group"])?,
+            topic: require(&["topic"])?,
+            partition: require(&["partition"])?,
+            offset: require(&OFFSET_HEADINGS)?,
+            metadata: find(&["metadata"])?,
+            count: heading.len(),
         })
     }
 
     /// When Kafka exports several groups, the group is the first column.
-    fn by_position(has_group: bool) -> Columns {
-        let topic = usize::from(has_group);
-        Columns {
-            group: has_group.then_some(0),
-            topic,
-            partition: topic + 1,
-            offset: topic + 2,
-            metadata: None,
-            count: topic + 3,
+    fn by_position(count: usize) -> Columns {
+        let topic = count - 3;
+        let group = topic.checked_sub(1);
+        Columns { group, topic, partition: topic + 1, offset: topic + 2, metadata: None, count }
+    }
+
+    fn entry(&self, row: &StringRecord) -> Result<Entry, String> {
+        if row.len() != self.count {
+            return Err(format!("has {} fields instead of {}", row.len(), self.count));
         }
+        let partition = whole_number("partition", row[self.partition].trim())?;
+        let offset = match row[self.offset].trim() {
+            "" if self.metadata.is_some() => None,
+            offset => Some(whole_number("offset", offset)?),
+        };
+        let saved = SavedOffset { offset, metadata: self.metadata.map(|index| row[index].to_owned()) };
+        Ok(Entry { topic: row[self.topic].trim().to_owned(), partition, saved })
     }
 }
 
 pub(super) fn entries(text: &str, group: &str) -> Result<Vec<Entry>, String> {
-    let first_line = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
-    let separator =
-        ['\t', ';', ','].into_iter().find(|one| first_line.matches(*one).count() >= 2).unwrap_or(' ');
-    let mut rows = rows(text, separator)?;
-    let is_heading = |fields: &[String]| {
-        fields.iter().skip(1).any(|one| one.eq_ignore_ascii_case("partition"))
-            && fields.iter().all(|one| one.parse::<i64>().is_err())
-    };
-    let heading = rows.first().and_then(|(_, fields)| Columns::of_heading(fields));
-    let has_heading = heading.is_some();
-    for (_, fields) in rows.iter_mut().filter(|_| !has_heading) {
-        // A spreadsheet pads its rows with separators. The offset is in the last field that has a value.
-        while fields.len() > 3 && fields.pop_if(|field| field.is_empty()).is_some() {}
+    // The reader would put all later rows into the field.
+    if !text.matches('"').count().is_multiple_of(2) {
+        return Err("it has a quote that is never closed".to_owned());
     }
-    let has_group = rows.iter().all(|(_, fields)| fields.len() > 3);
-    let columns = heading.unwrap_or_else(|| Columns::by_position(has_group));
+    let (columns, rows) = layout(text)?;
     let mut entries = Vec::new();
-    let mut has_other_groups = false;
-    for (number, mut fields) in
-        rows.into_iter().skip(has_heading.into()).filter(|(_, fields)| !is_heading(fields))
-    {
-        let wrong = |why: String| format!("line {number} {why}");
-        // A file may mix lines with and without a group. A number in the topic column more likely means that a
-        // separator split the offset in two.
-        if !has_heading
-            && !has_group
-            && fields.len() == 4
-            && fields[1].parse::<i32>().is_err()
-            && fields.remove(0) != group
-        {
-            continue;
+    for row in &rows {
+        let line = row.position().map_or(0, csv::Position::line);
+        let entry = columns.entry(row).map_err(|why| format!("line {line} {why}"))?;
+        if columns.group.is_none_or(|index| row[index].trim() == group) {
+            entries.push(entry);
         }
-        if !has_heading && has_group {
-            // Only the name of a group can contain the separator.
-            let name = Vec::from_iter(fields.drain(..fields.len() - 3)).join(&separator.to_string());
-            fields.insert(0, name);
-        }
-        if fields.len() <= columns.topic.max(columns.partition).max(columns.offset) {
-            return Err(wrong("is neither JSON nor TOPIC,PARTITION,OFFSET".to_owned()));
-        }
-        // A printed table does not quote its last cells, so neither the field count nor their text is reliable.
-        let is_printed = has_heading && separator == ' ';
-        if !is_printed && fields.iter().skip(columns.count).any(|field| !field.is_empty()) {
-            return Err(wrong(format!("has {} fields instead of {}", fields.len(), columns.count)));
-        }
-        let offset = match fields[columns.offset].as_str() {
-            "" | "-" if columns.metadata.is_some() || is_printed => None,
-            offset => Some(whole_number("offset", offset).map_err(wrong)?),
-        };
-        let partition = whole_number("partition", &fields[columns.partition]).map_err(wrong)?;
-        if columns.group.and_then(|index| fields.get(index)).is_some_and(|own| own != group) {
-            has_other_groups = true;
-            continue;
-        }
-        let metadata = columns.metadata.and_then(|index| fields.get(index).cloned());
-        if is_printed && metadata.as_ref().is_some_and(|text| text != "-") {
-            return Err(wrong("has metadata, which a printed table does not preserve".to_owned()));
-        }
-        let saved = SavedOffset { offset, metadata: metadata.filter(|_| !is_printed) };
-        entries.push(Entry { topic: fields.swap_remove(columns.topic), partition, saved });
     }
-    match (entries.is_empty(), has_other_groups) {
-        (true, true) => Err(format!("it only contains offsets for groups other than {group:?}")),
-        (true, false) => Err("it contains no offsets".to_owned()),
+    match (entries.is_empty(), rows.is_empty()) {
+        (true, true) => Err("it contains no offsets".to_owned()),
+        (true, false) => Err(format!("it only contains offsets for groups other than {group:?}")),
         (false, _) => Ok(entries),
     }
 }
 
-/// The rows that are not empty, each with the number of its first line. Several spaces count as one separator.
-fn rows(text: &str, separator: char) -> Result<Vec<(usize, Vec<String>)>, String> {
-    let mut rows = vec![(1, Vec::new())];
-    let mut line = 1;
-    let mut field = String::new();
-    let mut is_quoted = false;
-    for character in text.chars().chain(['\n']) {
-        line += usize::from(character == '\n');
-        if character == '"' && field.trim_start().chars().next().is_none_or(|first| first == '"') {
-            is_quoted = !is_quoted;
+/// The columns, and the rows below the heading.
+fn layout(text: &str) -> Result<(Columns, Vec<StringRecord>), String> {
+    for separator in SEPARATORS {
+        let reader = ReaderBuilder::new()
+            .has_headers(false)
+            .flexible(true)
+            .delimiter(separator)
+            .from_reader(text.as_bytes());
+        let mut rows =
+            reader.into_records().collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
+        // A spreadsheet saves its empty rows as separators.
+        rows.retain(|row| row.iter().any(|field| !field.trim().is_empty()));
+        let Some(first) = rows.first() else { return Err("it contains no offsets".to_owned()) };
+        let is_number = |index: usize| first[index].trim().parse::<f64>().is_ok();
+        if matches!(first.len(), 3 | 4) && is_number(first.len() - 2) {
+            return Ok((Columns::by_position(first.len()), rows));
         }
-        if is_quoted || ![separator, '\n', '\r'].contains(&character) {
-            field.push(character);
-            continue;
-        }
-        if let Some((_, fields)) = rows.last_mut().filter(|_| separator != ' ' || !field.is_empty()) {
-            fields.push(unquoted(&std::mem::take(&mut field)));
-        }
-        if character != separator {
-            rows.pop_if(|(_, fields)| fields.iter().all(String::is_empty));
-            rows.push((line, Vec::new()));
+        if separator != b' ' && first.iter().any(|name| name.trim().eq_ignore_ascii_case("partition")) {
+            return Ok((Columns::of_heading(&rows.remove(0))?, rows));
         }
     }
-    match rows.pop() {
-        Some((number, _)) if is_quoted => Err(format!("line {number} has a quote that is never closed")),
-        _ => Ok(rows),
-    }
-}
-
-fn unquoted(field: &str) -> String {
-    let field = field.trim();
-    let inside = field.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-    inside.map_or_else(|| field.to_owned(), |inside| inside.replace("\"\"", "\""))
+    Err("its first line is neither JSON, a heading nor TOPIC,PARTITION,OFFSET".to_owned())
 }
