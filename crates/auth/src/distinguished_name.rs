@@ -10,6 +10,8 @@
 //!
 //! Java also reads lengths that are longer than necessary or indefinite. This module refuses them: they are not DER.
 
+use data_encoding::HEXLOWER;
+
 /// Why a certificate has no subject text (S-51). The caller refuses the connection; the certificate is faulty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
@@ -155,8 +157,8 @@ fn attribute_text(content: &[u8]) -> Result<String, NameError> {
         Some(keyword) if TEXT_TAGS.contains(&value.tag) => {
             format!("{keyword}={}", escape(&decode_utf8(value.content)))
         }
-        Some(keyword) => format!("{keyword}=#{}", hex(value.encoding)),
-        None => format!("{}=#{}", dotted(identifier)?, hex(value.encoding)),
+        Some(keyword) => format!("{keyword}=#{}", HEXLOWER.encode(value.encoding)),
+        None => format!("{}=#{}", dotted(identifier)?, HEXLOWER.encode(value.encoding)),
     })
 }
 
@@ -186,10 +188,6 @@ fn dotted(identifier: &[u8]) -> Result<String, NameError> {
         text.push_str(&format!(".{number}"));
     }
     Ok(text)
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Decodes UTF-8 with one U+FFFD for each malformed sequence. Java takes an encoded surrogate as one malformed sequence
@@ -240,9 +238,7 @@ mod tests {
     use super::*;
 
     fn bytes(hex: &str) -> Vec<u8> {
-        (0..hex.len() / 2)
-            .map(|place| u8::from_str_radix(&hex[2 * place..2 * place + 2], 16).unwrap())
-            .collect()
+        HEXLOWER.decode(hex.to_lowercase().as_bytes()).unwrap()
     }
 
     fn rows(file: &str) -> Vec<(Vec<u8>, String)> {
@@ -304,7 +300,7 @@ mod tests {
             for with_version in [false, true] {
                 let subject =
                     subject_name(&certificate(&name, with_version)).map(|subject| visible(&subject));
-                assert_eq!(subject.as_ref(), Ok(&text), "{}", hex(&name));
+                assert_eq!(subject.as_ref(), Ok(&text), "{}", HEXLOWER.encode(&name));
             }
         }
     }

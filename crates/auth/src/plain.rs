@@ -1,6 +1,7 @@
 //! PLAIN (RFC 4616) with Kafka's rules: the users of a broker, and the message of a client (S-120 to S-123).
 
 use crate::secret::Secret;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use subtle::ConstantTimeEq;
@@ -25,13 +26,7 @@ impl PasswordHash {
     /// Parses `sha256:SALT:DIGEST`.
     fn parse(text: &str) -> Option<PasswordHash> {
         let (salt, hex) = text.strip_prefix("sha256:")?.split_once(':')?;
-        if hex.len() != 64 || !hex.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return None;
-        }
-        let mut digest = [0; 32];
-        for (index, byte) in digest.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(hex.get(2 * index..2 * index + 2)?, 16).ok()?;
-        }
+        let digest = HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).ok()?.try_into().ok()?;
         Some(PasswordHash { salt: salt.as_bytes().try_into().ok()?, digest })
     }
 }

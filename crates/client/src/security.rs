@@ -4,6 +4,7 @@ mod tls;
 mod warnings;
 
 use crate::error::ClientError;
+use data_encoding::HEXLOWER;
 use ottla_auth::jaas::JaasConfig;
 use ottla_auth::oauthbearer;
 use ottla_auth::scram::{ClientExchange, Mechanism};
@@ -190,7 +191,7 @@ impl Login {
         };
         let mut random = [0; 16];
         getrandom::fill(&mut random).map_err(|error| ClientError::Misuse(error.to_string()))?;
-        let nonce: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
+        let nonce = HEXLOWER.encode(&random);
         let password = self.password.clone();
         let (exchange, token) = ClientExchange::begin(scram, &self.user, password, &nonce, self.is_token);
         Ok((Exchange::Scram(Box::new(exchange)), token))

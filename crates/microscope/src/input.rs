@@ -15,7 +15,6 @@ mod string;
 mod text;
 
 use bytes::Bytes;
-use std::fmt::Write;
 
 /// The characters of a text that an error quotes.
 const QUOTED_CHARS: usize = 24;
@@ -283,14 +282,4 @@ impl From<String> for InputError {
     fn from(reason: String) -> InputError {
         InputError { reason, forms: Vec::new() }
     }
-}
-
-/// Bytes as hex digits.
-pub fn hex(bytes: &[u8]) -> String {
-    let mut out = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        // Writing to a String cannot fail.
-        let _ = write!(out, "{byte:02x}");
-    }
-    out
 }

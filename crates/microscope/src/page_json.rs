@@ -1,8 +1,8 @@
 //! Pages and trees as JSON, for programs.
 
 use crate::diff::{Change, default};
-use crate::input::hex;
 use crate::page::{FieldRow, Page, Side, direction_name, fields, flexible};
+use data_encoding::HEXLOWER;
 use ottla_wire::explain::{Explanation, Fault};
 use ottla_wire::tables::MessageTable;
 use serde_json::{Map, Value, json};
@@ -31,7 +31,7 @@ fn side(side: &Side) -> Value {
         "version": side.version,
         "header_version": side.header_version,
         "size": side.size(),
-        "bytes": hex(side.explained.source(0)),
+        "bytes": HEXLOWER.encode(side.explained.source(0)),
         "tree": tree(&side.explained),
         "fields": field_rows(side.message, side.version),
         "schema": side.schema,

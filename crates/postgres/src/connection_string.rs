@@ -2,6 +2,7 @@
 //!
 //! No error quotes the string, because a string that cannot be read may have a password anywhere.
 
+use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 
 /// The values by libpq's keywords. Several hosts or ports are one value with commas.
@@ -77,12 +78,10 @@ fn split_port(server: &str) -> (&str, &str) {
 
 fn unescape(text: &str) -> Result<String, &'static str> {
     const WRONG: &str = "the URL has a `%` that does not begin an escape: write it as `%25`";
-    let mut pieces = text.split('%');
-    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
-    for piece in pieces {
-        let (digits, rest) = piece.split_at_checked(2).ok_or(WRONG)?;
-        bytes.push(u8::from_str_radix(digits, 16).ok().filter(|byte| *byte != 0).ok_or(WRONG)?);
-        bytes.extend(rest.as_bytes());
+    let bytes = Vec::from_iter(percent_decode_str(text));
+    // The decoder keeps a malformed escape, and shortens the text by two bytes for each other one.
+    if bytes.len() + 2 * text.matches('%').count() != text.len() || bytes.contains(&0) {
+        return Err(WRONG);
     }
     String::from_utf8(bytes).map_err(|_| "an escape in the URL is not UTF-8")
 }

@@ -1,5 +1,7 @@
 //! Times, sizes and bytes as text for people.
 
+use bytesize::ByteSize;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use jiff::Timestamp;
 use ottla_admin::times::parse_time_at;
 use ottla_microscope::hex_dump::hex_dump;
@@ -36,7 +38,7 @@ impl ByteText {
         let is_plain = |c: char| !c.is_control() || matches!(c, '\n' | '\r' | '\t');
         match text.filter(|text| text.chars().all(is_plain)) {
             Some(text) => ByteText { content: text.to_owned(), form: "text", bytes: bytes.len(), cut },
-            None => ByteText { content: hex(head), form: "hex", bytes: bytes.len(), cut },
+            None => ByteText { content: HEXLOWER.encode(head), form: "hex", bytes: bytes.len(), cut },
         }
     }
 
@@ -52,37 +54,17 @@ impl ByteText {
     }
 }
 
-/// Bytes as hex digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let digit = |nibble: u8| char::from(DIGITS[usize::from(nibble & 15)]);
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(*byte)]).collect()
-}
-
 /// The bytes of hex digits, which may have `0x` in front and blanks between them; none for any other text.
 pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
     let text = text.trim();
     let digits: Vec<u8> =
         text.strip_prefix("0x").unwrap_or(text).bytes().filter(|byte| *byte != b' ').collect();
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok();
-    Some(&digits).filter(|digits| !digits.is_empty())?.chunks(2).map(byte).collect()
+    HEXLOWER_PERMISSIVE.decode(&digits).ok().filter(|bytes| !bytes.is_empty())
 }
 
 /// A number of bytes: `1.5 MiB`.
 pub(crate) fn size(bytes: impl Borrow<u64>) -> String {
-    let bytes = *bytes.borrow();
-    const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
-    if bytes < 1024 {
-        return format!("{bytes} B");
-    }
-    let mut value = bytes as f64 / 1024.0;
-    let mut unit = 0;
-    while value >= 1024.0 && unit + 1 < UNITS.len() {
-        value /= 1024.0;
-        unit += 1;
-    }
-    format!("{value:.1} {}", UNITS[unit])
+    ByteSize(*bytes.borrow()).to_string()
 }
 
 /// A duration in milliseconds: `12.3 s`, `4 min 5 s`, `3 h 20 min`, `2 d 1 h`.

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use ottla_microscope::json as codec;
 use ottla_wire::batch::{BatchBuilder, Header, NewRecord, seal};
 use ottla_wire::codec::Compression;
@@ -142,11 +143,10 @@ fn patch(bytes: &mut [u8], spec: &Value) -> Result<(), String> {
     for patch in patches {
         let at = patch[0].as_u64().unwrap_or_default() as usize;
         let hex = patch[1].as_str().unwrap_or_default();
-        for (step, pair) in hex.as_bytes().chunks(2).enumerate() {
-            let byte = std::str::from_utf8(pair).ok().and_then(|pair| u8::from_str_radix(pair, 16).ok());
-            let place = bytes.get_mut(at + step).ok_or_else(|| format!("{patch} is behind the batch"))?;
-            *place = byte.ok_or_else(|| format!("{hex} is not hex"))?;
-        }
+        let new = HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).map_err(|_| format!("{hex} is not hex"))?;
+        let place =
+            bytes.get_mut(at..at + new.len()).ok_or_else(|| format!("{patch} is behind the batch"))?;
+        place.copy_from_slice(&new);
     }
     if spec.get("unsealed").is_some() {
         return Ok(());

@@ -25,6 +25,7 @@
 //! something of this script), `until path=value` (asked again until it is so), `noretry` and `skip` (not compared). In
 //! JSON, `"~x"` is a name of this script's own, `"$x"` a value.
 
+use data_encoding::HEXLOWER_PERMISSIVE;
 use ottla_wire::tables::TableSet;
 use ottla_wire::{ApiInfo, Versions};
 use serde_json::Value;
@@ -365,9 +366,7 @@ fn ask(api: String, mut how: How, words: &mut Words<'_>) -> Result<Action, Strin
 }
 
 fn unhex(text: &str) -> Result<Vec<u8>, String> {
-    let digit = |at: usize| text.get(at..at + 2).and_then(|pair| u8::from_str_radix(pair, 16).ok());
-    let bytes = (0..text.len()).step_by(2).map(|at| digit(at).ok_or_else(|| format!("{text} is not hex")));
-    bytes.collect()
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| format!("{text} is not hex"))
 }
 
 fn after(words: &mut Words<'_>) -> Result<After, String> {

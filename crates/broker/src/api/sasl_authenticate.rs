@@ -6,9 +6,9 @@ use crate::net::Reply;
 use crate::security::login::{TokenContext, TokenOutcome};
 use crate::session::Session;
 use bytes::{BufMut, Bytes, BytesMut};
+use data_encoding::HEXLOWER;
 use ottla_wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ottla_wire::{ErrorCode, Text};
-use std::fmt::Write;
 use std::time::SystemTime;
 use tokio::time::{Instant, sleep};
 
@@ -71,11 +71,7 @@ fn judge(ctx: &Context, session: &Session, token: &[u8]) -> TokenOutcome {
     let Some(login) = session.login() else { return TokenOutcome::Illegal };
     let mut random = [0; 16];
     let Ok(()) = ctx.randomness.fill(&mut random) else { return TokenOutcome::Illegal };
-    let nonce = random.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    });
+    let nonce = HEXLOWER.encode(&random);
     let wall = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let context = TokenContext {
         accounts: ctx,

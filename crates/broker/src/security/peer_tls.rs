@@ -9,6 +9,7 @@ use super::crypto::{Handshake, KeyId, NodeConnection, NodeKey, PeerKey};
 use aws_lc_rs::{digest, hmac, pbkdf2};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use data_encoding::HEXLOWER;
 use rustls::client::ResolvesClientCert;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
@@ -125,7 +126,7 @@ fn derive_key(provider: &CryptoProvider, seed: &[u8; 32]) -> Result<Arc<Certifie
 }
 
 fn key_id(public_key: &[u8]) -> KeyId {
-    digest::digest(&digest::SHA256, public_key).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(digest::digest(&digest::SHA256, public_key).as_ref())
 }
 
 /// Eight characters that tell secrets apart without revealing them.

@@ -13,8 +13,9 @@ use bytes::Bytes;
 use capture::CaptureInput;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use data_encoding::HEXLOWER;
 use ottla_microscope::capture::{CaptureReader, Settings, is_capture};
-use ottla_microscope::input::{self, Content, Form, InputError, InputOptions, hex};
+use ottla_microscope::input::{self, Content, Form, InputError, InputOptions};
 use ottla_microscope::names::Subject;
 use ottla_microscope::page::{self, highest_version};
 use ottla_microscope::schemas::Schemas;
@@ -331,7 +332,7 @@ fn described(
             }
         }
         (_, Some(explained)) => shown.extend(faulty(explained)),
-        (_, None) => drop(shown.insert("bytes".to_owned(), hex(bytes).into())),
+        (_, None) => drop(shown.insert("bytes".to_owned(), HEXLOWER.encode(bytes).into())),
     }
     shown
 }

@@ -7,6 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use clap::Args;
+use data_encoding::HEXLOWER;
 use ottla_microscope::json::{encode, encode_request, encode_response};
 use ottla_microscope::names::Subject;
 use ottla_microscope::page::highest_version;
@@ -128,6 +129,6 @@ impl FormFlags {
         if self.base64 {
             return Ok(out.line(STANDARD.encode(bytes))?);
         }
-        Ok(out.line(ottla_microscope::input::hex(bytes))?)
+        Ok(out.line(HEXLOWER.encode(bytes))?)
     }
 }

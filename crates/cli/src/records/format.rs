@@ -1,11 +1,12 @@
 //! Formats records: by patterns like those of kcat, and as JSON.
 
 use crate::arguments::position::time_text;
-use crate::output::out::{counted, hex};
+use crate::output::out::counted;
 use crate::output::pretty;
 use crate::output::terminal::escape_json;
 use crate::registry::decoder::{DecodedRecord, RecordPart};
 use clap::builder::styling::Style;
+use data_encoding::HEXLOWER;
 use ottla_client::{ConsumedRecord, Header};
 use ottla_microscope::hex_dump::hex_dump;
 use ottla_wire::explain::escape_line;
@@ -208,7 +209,7 @@ impl Pattern {
 impl Rendering {
     fn encode(self, bytes: Option<&[u8]>) -> Vec<u8> {
         let bytes = bytes.unwrap_or_default();
-        if self.hex { hex(bytes).into() } else { bytes.to_vec() }
+        if self.hex { HEXLOWER.encode(bytes).into() } else { bytes.to_vec() }
     }
 
     fn escape(self, bytes: Vec<u8>) -> Vec<u8> {
@@ -258,7 +259,7 @@ fn headers(headers: &[Header], rendering: Rendering) -> Vec<u8> {
 /// The record as a JSON object. Bytes that are not UTF-8, or all with `all_hex`, become `{"hex": "…"}`.
 pub(super) fn json(record: &ConsumedRecord, all_hex: bool) -> Value {
     let bytes = |field: Option<&[u8]>| match field {
-        Some(field) if all_hex => json!({ "hex": hex(field) }),
+        Some(field) if all_hex => json!({ "hex": HEXLOWER.encode(field) }),
         _ => bytes(field),
     };
     let headers = record.headers.iter().map(|(name, value)| json!([name, bytes(value.as_deref())]));
@@ -278,7 +279,7 @@ pub(crate) fn bytes(bytes: Option<&[u8]>) -> Value {
     match bytes.map(std::str::from_utf8) {
         None => Value::Null,
         Some(Ok(text)) => Value::from(text),
-        Some(Err(_)) => json!({ "hex": hex(bytes.unwrap_or_default()) }),
+        Some(Err(_)) => json!({ "hex": HEXLOWER.encode(bytes.unwrap_or_default()) }),
     }
 }
 

@@ -4,6 +4,7 @@
 
 use crate::failure::Failure;
 use ottla_client::{Properties, Security};
+use percent_encoding::percent_decode_str;
 use reqwest::{RequestBuilder, Url};
 use std::path::Path;
 
@@ -139,15 +140,7 @@ fn parse_url(text: &str, has_tls: bool) -> Option<RegistryUrl> {
 
 /// A percent sign without two hexadecimal digits stands for itself.
 fn percent_decode(text: &str) -> String {
-    let mut pieces = text.split('%');
-    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
-    for piece in pieces {
-        let digits = piece.get(..2).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
-        let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(byte.unwrap_or(b'%'));
-        bytes.extend(&piece.as_bytes()[if byte.is_some() { 2 } else { 0 }..]);
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 /// The TLS properties to try for a registry, in order.

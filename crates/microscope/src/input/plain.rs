@@ -3,6 +3,7 @@
 use super::{Candidate, Candidates, Form, InputOptions, frames};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use data_encoding::HEXLOWER_PERMISSIVE;
 
 pub(super) fn hex_of_frames(text: &str, options: &InputOptions) -> Candidates {
     let bytes = from_hex(text).filter(|bytes| !options.is_body && frames::are_whole(bytes));
@@ -55,13 +56,9 @@ fn without_comment(line: &str, at: usize) -> &str {
     if mark.starts_with('#') || (mark.starts_with("//") && is_apart) { before } else { line }
 }
 
-/// Appends the bytes of an even number of hex digits. After a failure, `bytes` may have some of them.
+/// Appends the bytes of an even number of hex digits.
 pub(super) fn push_hex(digits: &str, bytes: &mut Vec<u8>) -> Option<()> {
-    let (pairs, []) = digits.as_bytes().as_chunks::<2>() else { return None };
-    for pair in pairs {
-        let [high, low] = pair.map(|digit| char::from(digit).to_digit(16));
-        bytes.push((high? * 16 + low?) as u8);
-    }
+    bytes.extend(HEXLOWER_PERMISSIVE.decode(digits.as_bytes()).ok()?);
     Some(())
 }
 

@@ -1,6 +1,7 @@
 //! Decimals as text. The binary form is an integer in big-endian two's complement, and a scale.
 
 use super::fault::Fault;
+use num_bigint::{BigInt, Sign};
 
 /// The longest integer, in bytes. A conversion takes quadratic time.
 pub(super) const MAX_BYTES: usize = 1024;
@@ -25,24 +26,8 @@ impl Decimal {
                 bytes.len()
             )));
         }
-        let is_negative = bytes.first().is_some_and(|first| *first >= 0x80);
-        let mut magnitude = bytes.to_vec();
-        if is_negative {
-            negate(&mut magnitude);
-        }
-        // Groups of 16 digits, the lowest first.
-        const BASE: u64 = 10u64.pow(16);
-        let mut groups: Vec<u64> = Vec::new();
-        for byte in magnitude {
-            let mut carry = u64::from(byte);
-            for group in &mut groups {
-                carry += *group << 8;
-                *group = carry % BASE;
-                carry /= BASE;
-            }
-            groups.extend((carry > 0).then_some(carry));
-        }
-        let digits: String = groups.iter().rev().map(|group| format!("{group:016}")).collect();
+        let number = BigInt::from_signed_bytes_be(bytes);
+        let (is_negative, digits) = (number.sign() == Sign::Minus, number.magnitude().to_string());
         Ok(Decimal { is_negative, digits: digits.trim_start_matches('0').to_owned(), scale })
     }
 
@@ -88,21 +73,12 @@ impl Decimal {
 
     /// The integer in the fewest bytes, but in `min_bytes` at least.
     pub(super) fn to_bytes(&self, min_bytes: usize) -> Vec<u8> {
-        let mut bytes = vec![0u8; min_bytes.max(self.digits.len() / 2 + 2)];
-        for digit in self.digits.bytes() {
-            let mut carry = u16::from(digit - b'0');
-            for byte in bytes.iter_mut().rev() {
-                carry += u16::from(*byte) * 10;
-                *byte = carry as u8;
-                carry >>= 8;
-            }
-        }
-        if self.is_negative {
-            negate(&mut bytes);
-        }
-        let redundant =
-            bytes.windows(2).take_while(|pair| matches!(pair, [0, 0..=0x7f] | [0xff, 0x80..=0xff])).count();
-        bytes.split_off(redundant.min(bytes.len() - min_bytes))
+        // Zero has no digits.
+        let magnitude: BigInt = self.digits.parse().unwrap_or_default();
+        let number = if self.is_negative { -magnitude } else { magnitude };
+        let bytes = number.to_signed_bytes_be();
+        let padding = if number.sign() == Sign::Minus { 0xff } else { 0 };
+        [vec![padding; min_bytes.saturating_sub(bytes.len())], bytes].concat()
     }
 
     pub(super) fn to_text(&self) -> String {
@@ -117,13 +93,6 @@ impl Decimal {
             }
             _ => format!("{sign}{:0>1}E{:+}", self.digits, -self.scale),
         }
-    }
-}
-
-fn negate(bytes: &mut [u8]) {
-    let mut carry = true;
-    for byte in bytes.iter_mut().rev() {
-        (*byte, carry) = (!*byte).overflowing_add(u8::from(carry));
     }
 }
 

@@ -7,6 +7,7 @@ use super::wrong_password;
 use aes::{Aes128, Aes192, Aes256};
 use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, InnerIvInit, KeyInit};
+use data_encoding::HEXLOWER_PERMISSIVE;
 use der::asn1::{ObjectIdentifier, OctetString};
 use der::{Any, Decode, Sequence};
 use des::{Des, TdesEde2, TdesEde3};
@@ -66,8 +67,7 @@ pub(super) fn decrypt_traditional(
 ) -> Result<PrivateKeyDer<'static>, String> {
     let damaged = "the private key's DEK-Info line is damaged";
     let (cipher, hex) = header.split_once(',').filter(|(cipher, _)| cipher.len() < 24).ok_or(damaged)?;
-    let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
-    let iv: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect::<Option<_>>().ok_or(damaged)?;
+    let iv = HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).map_err(|_| damaged)?;
     let salt = iv.get(..8).ok_or(damaged)?;
     // OpenSSL's `EVP_BytesToKey`, with MD5 and one iteration.
     let first = Md5::new().chain_update(password).chain_update(salt).finalize();

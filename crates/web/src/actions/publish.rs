@@ -4,11 +4,12 @@ use super::field::{ChangeTable, Control, Field};
 use super::input::{lines, optional, pairs, unless_ticked};
 use crate::decoder::RecordPart;
 use crate::error::HttpError;
-use crate::format::{from_hex, hex};
+use crate::format::from_hex;
 use crate::guard::Form;
 use crate::kafka::send;
 use crate::request::PageRequest;
 use crate::user::Right;
+use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use ottla_broker::LocalUser;
 use ottla_broker::registry::{RegistryCode, SubjectVersion, VersionChoice, Visibility};
@@ -132,7 +133,7 @@ async fn content(
     let (payload, shown) = request.app.in_background(encode).await?.map_err(|error| {
         HttpError::bad_request(format!("the {} does not match {label}: {error}", part.name()))
     })?;
-    let content = Content::Encoded { hex: hex(&frame(version.schema.id, &payload)) };
+    let content = Content::Encoded { hex: HEXLOWER.encode(&frame(version.schema.id, &payload)) };
     Ok((
         Some(content),
         format!("{shown}\n\nIt will be encoded as {} with {label}.", version.schema.body.schema_type),

@@ -6,7 +6,6 @@
 use crate::App;
 use crate::decoder::{RecordDecoder, RecordPart};
 use crate::error::HttpError;
-use crate::format::hex;
 use crate::record::{MAX_DECOMPRESSED, http_error, offset_of, unreadable};
 use crate::request::PageRequest;
 use crate::respond::with_type;
@@ -15,6 +14,7 @@ use crate::shard::records::{self, RecordQuery, RecordRange, SearchRange};
 use axum::body::Body;
 use axum::http::header;
 use axum::response::Response;
+use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
 use jiff::Timestamp;
 use ottla_wire::batch::{Batch, Record, split};
@@ -189,7 +189,7 @@ impl Export {
 /// A string if the bytes are UTF-8, else `{"hex": "…"}`.
 fn bytes_json(bytes: Option<&[u8]>) -> Value {
     bytes.map_or(Value::Null, |bytes| {
-        str::from_utf8(bytes).map_or_else(|_| json!({ "hex": hex(bytes) }), Value::from)
+        str::from_utf8(bytes).map_or_else(|_| json!({ "hex": HEXLOWER.encode(bytes) }), Value::from)
     })
 }
 

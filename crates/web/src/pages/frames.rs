@@ -5,7 +5,7 @@ mod contents;
 mod rules;
 
 use crate::error::HttpError;
-use crate::format::{hex, moment, size};
+use crate::format::{moment, size};
 use crate::guard::{Form, see_other};
 use crate::layout::Layout;
 use crate::reference::decode;
@@ -16,6 +16,7 @@ use askama::Template;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use ottla_broker::{Ending, Exchange, TRACE_RING, TraceFilter, TracedFrame};
 use ottla_wire::explain::{self, Explanation, Options};
 use ottla_wire::tables::TableSet;
@@ -366,7 +367,7 @@ impl FrameRow {
         FrameRow {
             bytes: frame.size,
             cut: frame.is_cut(),
-            hex: hex(&frame.bytes),
+            hex: HEXLOWER.encode(&frame.bytes),
             tree: explained.tree(),
             faults: view.faults.clone(),
             view,

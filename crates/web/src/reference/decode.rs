@@ -2,7 +2,7 @@
 
 use super::frame_view::{FrameView, LegendEntry, legend};
 use crate::error::HttpError;
-use crate::format::{hex, url_encode};
+use crate::format::url_encode;
 use crate::layout::Layout;
 use crate::request::PageRequest;
 use crate::respond::{html, internal_error};
@@ -11,6 +11,7 @@ use askama::Template;
 use axum::extract::Multipart;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use ottla_microscope::capture::{CaptureReader, Settings, is_capture};
 use ottla_microscope::conversation::{Connection, Event, Frame, Time, Topics};
 use ottla_microscope::input::{self, Content, Form, InputError, InputOptions};
@@ -34,7 +35,7 @@ const MAX_LINK_BYTES: usize = 4000;
 
 /// The address that decodes these bytes; none if they are too many for a link.
 pub(crate) fn link(bytes: &[u8]) -> Option<String> {
-    (bytes.len() <= MAX_LINK_BYTES).then(|| format!("/decode?text={}", hex(bytes)))
+    (bytes.len() <= MAX_LINK_BYTES).then(|| format!("/decode?text={}", HEXLOWER.encode(bytes)))
 }
 
 /// The fields of the form.

@@ -5,6 +5,7 @@ use ottla_broker::registry::{Deletion, RegistryCode, SubjectFilter, VersionChoic
 use ottla_core::registry::names;
 use ottla_registry_formats::framing::SchemaKey;
 use ottla_types::registry::{SchemaGuid, SchemaId};
+use percent_encoding::percent_decode_str;
 use std::borrow::Cow;
 
 /// The prefix of subjects that stands for every context.
@@ -38,14 +39,9 @@ impl Path<'_> {
 }
 
 fn decode(segment: &str) -> Option<Cow<'_, str>> {
-    let Some((plain, escaped)) = segment.split_once('%') else { return Some(Cow::Borrowed(segment)) };
-    let mut bytes = plain.as_bytes().to_vec();
-    for piece in escaped.split('%') {
-        let (digits, rest) = piece.split_at_checked(2)?;
-        bytes.push(u8::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'))?);
-        bytes.extend_from_slice(rest.as_bytes());
-    }
-    String::from_utf8(bytes).ok().map(Cow::Owned)
+    let decoded = percent_decode_str(segment).decode_utf8().ok()?;
+    // The decoder keeps a malformed escape, and shortens the text by two bytes for each other one.
+    (decoded.len() + 2 * segment.matches('%').count() == segment.len()).then_some(decoded)
 }
 
 /// `.staging` for `staging`, `.staging` and `:.staging:`.

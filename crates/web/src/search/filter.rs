@@ -3,9 +3,10 @@
 use super::Order;
 use crate::decoder::{RecordDecoder, RecordPart};
 use crate::error::HttpError;
-use crate::format::{ByteText, from_hex, hex, parse_moment};
+use crate::format::{ByteText, from_hex, parse_moment};
 use crate::record::DEFAULT_SHOWN;
 use crate::request::PageRequest;
+use data_encoding::HEXLOWER;
 use memchr::memmem;
 use ottla_admin::filter::{FieldPath, Filter};
 use ottla_registry_formats::DecodedValue;
@@ -87,7 +88,7 @@ impl RecordFilter {
             let line_has = |value: &[u8]| has_bytes(&[name, b"=", value].concat(), self.header.as_bytes());
             line_has(value)
                 || unescape_json(value).is_some_and(|text| line_has(&text))
-                || (is_shown_as_hex(value) && line_has(hex(value).as_bytes()))
+                || (is_shown_as_hex(value) && line_has(HEXLOWER.encode(value).as_bytes()))
         };
         let may_have = |part: RecordPart| part.unframe(record).is_some() || self.is_in_bytes(record, part);
         let mut headers = record.headers.clone();

@@ -3,6 +3,7 @@
 use super::clients::Client;
 use crate::{files, process};
 use bytes::Bytes;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use ottla_wire::ApiKey;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -119,8 +120,5 @@ impl Traffic {
 }
 
 fn unhex(text: &str) -> Option<Bytes> {
-    let digits: Option<Vec<u32>> = text.chars().map(|c| c.to_digit(16)).collect();
-    let digits = digits?;
-    let (pairs, []) = digits.as_chunks::<2>() else { return None };
-    Some(pairs.iter().map(|[high, low]| (high * 16 + low) as u8).collect())
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok().map(Bytes::from)
 }

@@ -7,6 +7,7 @@
 
 use super::replication::Standby;
 use crate::wal::database::{Barrier, ServerId};
+use data_encoding::HEXLOWER;
 use std::fmt;
 
 /// The rows of the main table that are no objects.
@@ -40,10 +41,6 @@ pub(super) fn find_schema(id: u64) -> String {
 
 pub(super) fn main_table(id: u64) -> String {
     format!("ottla_wal_{id:016x}")
-}
-
-fn hex(text: &str) -> String {
-    text.bytes().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A name without quotes or dollar signs inside, so that it is also safe in the body of a function.
@@ -102,7 +99,7 @@ impl Namespace {
     fn schema_id(&self) -> String {
         format!(
             "(SELECT oid FROM pg_namespace WHERE nspname = convert_from(decode('{}', 'hex'), 'UTF8'))",
-            hex(&self.schema)
+            HEXLOWER.encode(self.schema.as_bytes())
         )
     }
 
@@ -157,7 +154,7 @@ impl Namespace {
     }
 
     pub(super) fn create(&self, server: ServerId, owner: &str) -> String {
-        let owner = hex(owner);
+        let owner = HEXLOWER.encode(owner.as_bytes());
         let guard = self.guard(server, Barrier::With);
         format!(
             "{BEGIN};

@@ -3,8 +3,9 @@
 use super::inspect::Inspection;
 use super::records::{FrameRecord, FrameRecords};
 use crate::json_text::with_member;
-use crate::output::out::{Out, counted, hex};
+use crate::output::out::{Out, counted};
 use crate::registry::decoder::RecordPart;
+use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use ottla_tap::RelayedFrame;
 use ottla_wire::ErrorCode;
@@ -36,7 +37,7 @@ impl FramePrinter {
         if self.json {
             let mut object = object(frame, inspection);
             if self.bytes {
-                object["hex"] = Value::String(hex(&frame.bytes));
+                object["hex"] = Value::String(HEXLOWER.encode(&frame.bytes));
             }
             return out.json_text(&with_records(object, &inspection.records));
         }
@@ -52,7 +53,7 @@ impl FramePrinter {
             out.line(format!("    and {}", counted(*omitted, "more record")))?;
         }
         if self.bytes {
-            out.line(hex(&frame.bytes))?;
+            out.line(HEXLOWER.encode(&frame.bytes))?;
         }
         match &inspection.tree {
             Some(tree) => {

@@ -3,6 +3,7 @@
 use crate::json_text::{JsonText, compact};
 use crate::registry::decoder::RecordPart;
 use bytes::Bytes;
+use data_encoding::HEXLOWER_PERMISSIVE;
 use ottla_client::{Header, Record};
 
 /// Fields that say where a record was read. They are ignored.
@@ -113,9 +114,7 @@ fn is_hex(value: JsonText<'_>) -> bool {
 /// The content of a string, the bytes of `{"hex": "00ff"}`, or any other value as JSON. None for malformed hex.
 fn bytes(value: JsonText<'_>) -> Option<Option<Bytes>> {
     if let Some(digits) = hex_digits(value) {
-        let digit = |byte: &u8| char::from(*byte).to_digit(16);
-        let byte = |pair: &[u8]| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok();
-        return digits.chunks(2).map(byte).collect::<Option<Bytes>>().map(Some);
+        return Some(Some(HEXLOWER_PERMISSIVE.decode(&digits).ok()?.into()));
     }
     Some(match value.0 {
         b"null" => None,
