@@ -12,11 +12,13 @@
 //! Each takes UTF-8 with or without a byte order mark (BOM), and UTF-16 with one. Errors name the source,
 //! the line, the cause and the fix. They never quote the text, which may hold a password.
 //!
-//! [`unescape_json`] serves searches in records, and [`shell_word`] quotes a user's text in a suggested command.
+//! [`indent_json`] shows records, [`unescape_json`] serves searches in them, and [`shell_word`] quotes
+//! a user's text in a suggested command.
 
 #![forbid(unsafe_code)]
 
 mod error;
+mod indent;
 mod json;
 mod properties;
 mod shell;
@@ -24,6 +26,7 @@ mod stream;
 mod whole;
 
 pub use error::TextError;
+pub use indent::{JsonPiece, indent_json};
 pub use json::unescape_json;
 pub use properties::{parse_properties, parse_property_value, read_properties};
 pub use shell::shell_word;

@@ -1,8 +1,7 @@
-//! Indents JSON values for display. It works on the text, because parsing and printing would round large numbers and
-//! drop repeated keys.
+//! Indents and colours JSON values for display, within limits.
 
+use ottla_text::{JsonPiece, indent_json};
 use serde::de::IgnoredAny;
-use std::iter;
 
 /// Deeper levels are not indented further, which bounds the size of the result.
 const MAX_DEPTH: usize = 12;
@@ -45,50 +44,15 @@ pub(crate) fn indent_schema(text: &str) -> Option<Vec<Token>> {
 }
 
 fn tokens(text: &str, max_depth: usize) -> impl Iterator<Item = Token> {
-    let line = move |depth: usize| format!("\n{}", "  ".repeat(depth.min(max_depth)));
-    let mut rest = text.trim();
-    let mut depth = 0_usize;
-    iter::from_fn(move || {
-        if rest.is_empty() {
-            return None;
-        }
-        let (token, after) = rest.split_at(token_length(rest));
-        rest = after.trim_start();
-        let (class, text) = match token {
-            "{" | "[" => {
-                depth += 1;
-                ("", token.to_owned() + &line(depth))
-            }
-            "}" | "]" => {
-                depth = depth.saturating_sub(1);
-                ("", line(depth) + token)
-            }
-            "," => ("", token.to_owned() + &line(depth)),
-            ":" => ("", ": ".to_owned()),
-            _ if rest.starts_with(':') => ("name", token.to_owned()),
-            _ if token.starts_with('"') => ("string", token.to_owned()),
-            _ => ("literal", token.to_owned()),
+    indent_json(text, max_depth).map(|(piece, text)| {
+        let class = match piece {
+            JsonPiece::Punctuation => "",
+            JsonPiece::Name => "name",
+            JsonPiece::String => "string",
+            JsonPiece::Literal => "literal",
         };
-        Some(Token { class, text })
+        Token { class, text: text.into_owned() }
     })
-}
-
-fn token_length(text: &str) -> usize {
-    let end = match text.as_bytes() {
-        [b'{', b'}', ..] | [b'[', b']', ..] => Some(2),
-        [b'{' | b'}' | b'[' | b']' | b',' | b':', ..] => Some(1),
-        [b'"', string @ ..] => {
-            let mut is_escaped = false;
-            let is_end = |byte: &u8| {
-                let is_end = *byte == b'"' && !is_escaped;
-                is_escaped = *byte == b'\\' && !is_escaped;
-                is_end
-            };
-            string.iter().position(is_end).map(|at| at + 2)
-        }
-        _ => text.find(|c: char| matches!(c, ',' | ']' | '}') || c.is_whitespace()),
-    };
-    end.unwrap_or(text.len())
 }
 
 #[cfg(test)]

@@ -1,56 +1,23 @@
-//! Indents JSON values. It works on the text: parsing and printing would round large numbers and drop repeated keys.
+//! Indents and colours JSON values for a terminal.
 
 use super::terminal::escape_json;
 use clap::builder::styling::{AnsiColor, Style};
+use ottla_text::{JsonPiece, indent_json};
 use serde_json::Value;
 
 /// The indented text, safe for a terminal; none if the bytes are not JSON.
 pub(crate) fn indent(bytes: &[u8], colour: bool) -> Option<String> {
     // This also limits the depth.
     serde_json::from_slice::<Value>(bytes).ok()?;
-    let mut rest = std::str::from_utf8(bytes).ok()?.trim_ascii();
-    let mut text = String::new();
-    let mut depth = 0;
-    let mut previous = "";
-    while !rest.is_empty() {
-        let (token, after) = rest.split_at(token_length(rest));
-        rest = after.trim_ascii_start();
-        let opened = matches!(previous, "{" | "[");
-        let closes = matches!(token, "}" | "]");
-        depth = depth + usize::from(opened) - usize::from(closes);
-        if previous == "," || opened != closes {
-            text += "\n";
-            text += &"  ".repeat(depth);
-        } else if previous == ":" {
-            text += " ";
-        }
-        let style = match token.starts_with('"') && colour {
-            true if rest.starts_with(':') => AnsiColor::Cyan.on_default(),
-            true => AnsiColor::Green.on_default(),
-            false => Style::new(),
+    let painted = indent_json(str::from_utf8(bytes).ok()?, usize::MAX).map(|(piece, text)| {
+        let style = match piece {
+            JsonPiece::Name if colour => AnsiColor::Cyan.on_default(),
+            JsonPiece::String if colour => AnsiColor::Green.on_default(),
+            _ => Style::new(),
         };
-        text += &format!("{style}{}{style:#}", escape_json(token));
-        previous = token;
-    }
-    Some(text)
-}
-
-/// The bytes of the first token of valid JSON.
-fn token_length(text: &str) -> usize {
-    if !text.starts_with('"') {
-        return text
-            .find(|c: char| "{}[],:".contains(c) || c.is_ascii_whitespace())
-            .unwrap_or(text.len())
-            .max(1);
-    }
-    let mut is_escaped = false;
-    for (at, byte) in text.bytes().enumerate().skip(1) {
-        if byte == b'"' && !is_escaped {
-            return at + 1;
-        }
-        is_escaped = byte == b'\\' && !is_escaped;
-    }
-    text.len()
+        format!("{style}{}{style:#}", escape_json(&text))
+    });
+    Some(painted.collect())
 }
 
 #[cfg(test)]
