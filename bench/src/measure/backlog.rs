@@ -85,8 +85,9 @@ impl Deployment {
             let cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
             // The delay decides how large slots are. Single records have one each anyway, and would take minutes.
             let delay = if backlog.shape == Shape::Sparse { Duration::ZERO } else { DELAY };
-            let relay = Relay::start(cluster.store_port(), delay).map_err(|error| error.to_string())?;
-            node.storage = Storage::Bucket(relay.port);
+            let (relay, port) =
+                Relay::start(cluster.store_port(), delay).map_err(|error| error.to_string())?;
+            node.storage = Storage::Bucket(port);
             bucket = Some((relay, cluster));
         }
         let data = DataFolder(if bucket.is_some() { folder.join("store") } else { node.data() });

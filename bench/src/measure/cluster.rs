@@ -97,9 +97,10 @@ impl Deployment {
             } else {
                 Some(cluster.start_postgres(&folder)?)
             };
-            let relay = Relay::start(cluster.store_port(), STORE_DELAY).map_err(|error| error.to_string())?;
+            let (relay, port) =
+                Relay::start(cluster.store_port(), STORE_DELAY).map_err(|error| error.to_string())?;
             for node in &mut cluster.nodes {
-                node.storage = Storage::Bucket(relay.port);
+                node.storage = Storage::Bucket(port);
                 node.flags
                     .extend(std::env::var(FLAGS).unwrap_or_default().split_whitespace().map(str::to_owned));
             }

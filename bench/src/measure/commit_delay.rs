@@ -1,49 +1,36 @@
 //! A proxy in front of a broker that delays only EndTxn. It shows the best that one slow write per transaction allows.
 
-use ottla_harness::process;
-use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::thread::{sleep, spawn};
+use ottla_test_support::relay::{self, Direction};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Mutex, PoisonError};
+use std::thread::sleep;
 use std::time::Duration;
 
 const END_TXN: [u8; 2] = 26_i16.to_be_bytes();
 
 /// Serves until the process ends, and returns its address.
 pub(super) fn start(broker: SocketAddr, delay: Duration) -> io::Result<SocketAddr> {
-    let listener = TcpListener::bind(process::local(0))?;
-    let address = listener.local_addr()?;
-    spawn(move || {
-        for client in listener.incoming().flatten() {
-            spawn(move || serve(&client, &TcpStream::connect(broker)?, delay));
+    relay::start(broker, move |_| {
+        let requests = Mutex::new(Vec::new());
+        move |direction, chunk: &[u8]| {
+            if direction == Direction::Request {
+                let mut requests = requests.lock().unwrap_or_else(PoisonError::into_inner);
+                requests.extend_from_slice(chunk);
+                sleep(delay * take_commits(&mut requests));
+            }
         }
-    });
-    Ok(address)
-}
-
-fn serve(client: &TcpStream, broker: &TcpStream, delay: Duration) -> io::Result<()> {
-    client.set_nodelay(true)?;
-    broker.set_nodelay(true)?;
-    std::thread::scope(|scope| {
-        scope.spawn(|| super::relay::copy(broker, client, |_| {}));
-        let mut frame = Vec::new();
-        while forward_request(client, broker, &mut frame, delay).is_ok() {}
-        broker.shutdown(Shutdown::Both)
     })
 }
 
-fn forward_request(
-    mut client: &TcpStream,
-    mut broker: &TcpStream,
-    frame: &mut Vec<u8>,
-    delay: Duration,
-) -> io::Result<()> {
-    let mut size = [0; 4];
-    client.read_exact(&mut size)?;
-    frame.clear();
-    frame.extend(size);
-    client.take(u32::from_be_bytes(size).into()).read_to_end(frame)?;
-    if frame[size.len()..].starts_with(&END_TXN) {
-        sleep(delay);
+/// Removes the complete frames, and returns how many of them were EndTxn.
+fn take_commits(requests: &mut Vec<u8>) -> u32 {
+    let mut commits = 0;
+    while let Some((size, rest)) = requests.split_first_chunk()
+        && let Some(frame) = rest.get(..u32::from_be_bytes(*size) as usize)
+    {
+        commits += u32::from(frame.starts_with(&END_TXN));
+        requests.drain(..size.len() + frame.len());
     }
-    broker.write_all(frame)
+    commits
 }

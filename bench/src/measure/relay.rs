@@ -1,12 +1,12 @@
 //! A relay in front of the store, which delays and counts requests. It does not limit their bytes.
 
 use ottla_harness::process;
-use std::io::{self, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use ottla_test_support::relay::{self, Direction};
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
-use std::thread::{sleep, spawn};
+use std::thread::sleep;
 use std::time::Duration;
 
 /// The prices of Amazon S3 Standard, as in `ottla cost`.
@@ -15,7 +15,6 @@ const DOLLARS_PER_PUT: f64 = 5e-6;
 
 #[derive(Default)]
 pub(super) struct Relay {
-    pub(super) port: u16,
     /// Half of it passes before the store receives a request, and half before the node receives the answer.
     delay_micros: AtomicU64,
     gets: AtomicU32,
@@ -26,18 +25,16 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub(super) fn start(store_port: u16, delay: Duration) -> io::Result<Arc<Relay>> {
-        let listener = TcpListener::bind(process::local(0))?;
-        let relay = Arc::new(Relay { port: listener.local_addr()?.port(), ..Relay::default() });
+    /// Also returns the relay's port.
+    pub(super) fn start(store_port: u16, delay: Duration) -> io::Result<(Arc<Relay>, u16)> {
+        let relay = Arc::<Relay>::default();
         relay.set_delay(delay);
         let shared = Arc::clone(&relay);
-        spawn(move || {
-            for node in listener.incoming().flatten() {
-                let relay = Arc::clone(&shared);
-                spawn(move || relay.serve(&node, &TcpStream::connect(process::local(store_port))?));
-            }
-        });
-        Ok(relay)
+        let address = relay::start(process::local(store_port), move |_| {
+            let (relay, is_requesting) = (Arc::clone(&shared), AtomicBool::new(false));
+            move |direction, chunk: &[u8]| relay.pass(direction, chunk, &is_requesting)
+        })?;
+        Ok((relay, address.port()))
     }
 
     pub(super) fn set_delay(&self, delay: Duration) {
@@ -61,44 +58,26 @@ impl Relay {
     }
 
     /// In HTTP/1.1, requests and answers alternate. So each begins where the direction changes.
-    fn serve(&self, node: &TcpStream, store: &TcpStream) -> io::Result<()> {
-        let is_requesting = AtomicBool::new(false);
-        let on_request = |bytes: &[u8]| {
-            if !is_requesting.swap(true, SeqCst) {
-                let line =
-                    String::from_utf8_lossy(bytes.split(|byte| *byte == b'\n').next().unwrap_or(bytes));
-                let is_get =
-                    (line.starts_with("GET ") || line.starts_with("HEAD ")) && !line.contains("list-type");
-                let counter = if is_get {
-                    &self.gets
-                } else if line.starts_with("PUT ") {
-                    &self.puts
-                } else {
-                    &self.others
-                };
-                counter.fetch_add(1, SeqCst);
-                sleep(Duration::from_micros(self.delay_micros.load(SeqCst) / 2));
-            }
-        };
-        let on_answer = |bytes: &[u8]| {
-            self.response_bytes.fetch_add(bytes.len() as u64, SeqCst);
-            if is_requesting.swap(false, SeqCst) {
-                sleep(Duration::from_micros(self.delay_micros.load(SeqCst) / 2));
-            }
-        };
-        std::thread::scope(|scope| {
-            scope.spawn(|| copy(store, node, on_answer));
-            copy(node, store, on_request)
-        })
+    fn pass(&self, direction: Direction, chunk: &[u8], is_requesting: &AtomicBool) {
+        let is_request = direction == Direction::Request;
+        if !is_request {
+            self.response_bytes.fetch_add(chunk.len() as u64, SeqCst);
+        }
+        if is_requesting.swap(is_request, SeqCst) == is_request {
+            return;
+        }
+        if is_request {
+            self.counter_of(chunk).fetch_add(1, SeqCst);
+        }
+        sleep(Duration::from_micros(self.delay_micros.load(SeqCst) / 2));
     }
-}
 
-pub(super) fn copy(mut from: &TcpStream, mut to: &TcpStream, before_write: impl Fn(&[u8])) -> io::Result<()> {
-    to.set_nodelay(true)?;
-    let mut buffer = vec![0; 256 << 10];
-    while let Ok(len @ 1..) = from.read(&mut buffer) {
-        before_write(&buffer[..len]);
-        to.write_all(&buffer[..len])?;
+    fn counter_of(&self, request: &[u8]) -> &AtomicU32 {
+        let line = String::from_utf8_lossy(request.split(|byte| *byte == b'\n').next().unwrap_or(request));
+        match line.split(' ').next() {
+            Some("GET" | "HEAD") if !line.contains("list-type") => &self.gets,
+            Some("PUT") => &self.puts,
+            _ => &self.others,
+        }
     }
-    to.shutdown(Shutdown::Write)
 }

@@ -3,19 +3,19 @@
 use super::{LIMIT, STORE_DELAY, ask, start_clients};
 use crate::figures::Sample;
 use crate::measure::memory_store::MemoryStore;
-use crate::measure::relay;
 use crate::sides::Side;
 use crate::system;
 use crate::work::Traffic;
 use ottla_harness::launch::postgres::Pair;
 use ottla_harness::launch::{Node, Program, cluster, ottla};
 use ottla_harness::{files, process};
+use ottla_test_support::relay::{self, Direction};
 use std::io;
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::SocketAddr;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::thread::{sleep, spawn};
+use std::thread::sleep;
 use std::time::Duration;
 
 const BYTES_PER_SECOND: u32 = 6_000_000;
@@ -35,24 +35,13 @@ struct Counts {
 }
 
 fn start_proxy(leader: SocketAddr, counts: Arc<Counts>) -> io::Result<SocketAddr> {
-    let listener = TcpListener::bind(process::local(0))?;
-    let address = listener.local_addr()?;
-    let copy = |from: &TcpStream, to: &TcpStream, count: &AtomicU64| {
-        relay::copy(from, to, |bytes| _ = count.fetch_add(bytes.len() as u64, Relaxed))
-    };
-    spawn(move || {
-        for replica in listener.incoming().flatten() {
-            let counts = Arc::clone(&counts);
-            spawn(move || {
-                let leader = TcpStream::connect(leader)?;
-                std::thread::scope(|scope| {
-                    scope.spawn(|| copy(&leader, &replica, &counts.from_leader));
-                    copy(&replica, &leader, &counts.to_leader)
-                })
-            });
+    relay::start(leader, move |_| {
+        let counts = Arc::clone(&counts);
+        move |direction, chunk: &[u8]| {
+            let count = if direction == Direction::Request { &counts.to_leader } else { &counts.from_leader };
+            count.fetch_add(chunk.len() as u64, Relaxed);
         }
-    });
-    Ok(address)
+    })
 }
 
 pub(crate) fn measure(work: Traffic, side: Side) -> Result<Sample, String> {

@@ -7,12 +7,11 @@ use crate::launch::store::Store;
 use crate::launch::{self, Node, Program, Storage};
 use crate::process::{self, Guard};
 use crate::rest::Endpoint;
-use std::io::{Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use ottla_test_support::relay;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, RwLock};
-use std::thread::{sleep, spawn};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 const NODES: usize = 3;
@@ -64,8 +63,7 @@ impl Cluster {
         let mut gates = Vec::new();
         for (index, node) in processes.nodes.iter_mut().enumerate() {
             let gate = Arc::default();
-            let port = relay(processes.store.port.number, Arc::clone(&gate), STORE_DELAY)
-                .map_err(|e| e.to_string())?;
+            let port = start_relay(processes.store.port.number, Arc::clone(&gate), STORE_DELAY)?;
             gates.push(gate);
             node.storage = Storage::Bucket(port);
             node.set(SETTINGS);
@@ -98,8 +96,7 @@ impl Cluster {
         let store = self.wal_store.insert(Store::start(&folder.join("wal-store"))?);
         self.processes.set_wal(Some("s3://events/wal"));
         for (node, gate) in self.processes.nodes.iter_mut().zip(&self.gates) {
-            let port =
-                relay(store.port.number, Arc::clone(gate), STORE_DELAY / 4).map_err(|e| e.to_string())?;
+            let port = start_relay(store.port.number, Arc::clone(gate), STORE_DELAY / 4)?;
             node.flags.push(format!("--wal-endpoint=http://{}", process::local(port)));
         }
         Ok("a second bucket")
@@ -303,29 +300,14 @@ impl Cluster {
     }
 }
 
-/// Returns the relay's port. Requests that were held back still arrive, even if their sender has given up.
-fn relay(store_port: u16, gate: Arc<RwLock<()>>, delay: Duration) -> std::io::Result<u16> {
-    let listener = TcpListener::bind(process::local(0))?;
-    let port = listener.local_addr()?.port();
-    spawn(move || {
-        for near in listener.incoming().flatten().map(Arc::new) {
-            let Ok(far) = TcpStream::connect(process::local(store_port)).map(Arc::new) else { continue };
-            for (from, to) in [(Arc::clone(&near), Arc::clone(&far)), (far, near)] {
-                let gate = Arc::clone(&gate);
-                spawn(move || copy(&from, &to, &gate, delay));
-            }
+/// Returns the relay's port.
+fn start_relay(store_port: u16, gate: Arc<RwLock<()>>, delay: Duration) -> Result<u16, String> {
+    let address = relay::start(process::local(store_port), move |_| {
+        let gate = Arc::clone(&gate);
+        move |_, _: &[u8]| {
+            sleep(delay);
+            drop(gate.read());
         }
     });
-    Ok(port)
-}
-
-fn copy(mut from: &TcpStream, mut to: &TcpStream, gate: &RwLock<()>, delay: Duration) -> std::io::Result<()> {
-    to.set_nodelay(true)?;
-    let mut buffer = vec![0; 1 << 20];
-    while let Ok(len @ 1..) = from.read(&mut buffer) {
-        sleep(delay);
-        drop(gate.read());
-        to.write_all(&buffer[..len])?;
-    }
-    to.shutdown(Shutdown::Write)
+    address.map(|address| address.port()).map_err(|error| error.to_string())
 }

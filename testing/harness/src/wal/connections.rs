@@ -7,6 +7,7 @@ use crate::launch::Node;
 use crate::launch::postgres::{self, PASSWORD};
 use crate::process::ReservedPort;
 use crate::{files, process};
+use ottla_test_support::relay;
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
@@ -117,25 +118,6 @@ pub(super) fn slow_link(deployment: &mut Deployment) -> Result<(), String> {
 
 /// Passes at most 500 kB per second in each direction of a connection. Returns its port.
 fn start_slow_proxy(server: SocketAddr) -> Result<u16, String> {
-    let listener = TcpListener::bind(process::local(0)).map_err(|error| error.to_string())?;
-    let port = listener.local_addr().map_err(|error| error.to_string())?.port();
-    let relay = move |client: TcpStream| {
-        let server = TcpStream::connect(server)?;
-        for (from, to) in [(client.try_clone()?, server.try_clone()?), (server, client)] {
-            to.set_nodelay(true)?;
-            std::thread::spawn(move || copy_slowly(from, to));
-        }
-        std::io::Result::Ok(())
-    };
-    std::thread::spawn(move || listener.incoming().flatten().map(relay).for_each(drop));
-    Ok(port)
-}
-
-fn copy_slowly(mut from: TcpStream, mut to: TcpStream) -> std::io::Result<()> {
-    let mut buffer = [0; 16 << 10];
-    while let Ok(count @ 1..) = from.read(&mut buffer) {
-        to.write_all(&buffer[..count])?;
-        std::thread::sleep(Duration::from_micros(2) * count as u32);
-    }
-    to.shutdown(Shutdown::Both)
+    let pace = |_, chunk: &[u8]| std::thread::sleep(Duration::from_micros(2) * chunk.len() as u32);
+    relay::start(server, move |_| pace).map(|address| address.port()).map_err(|error| error.to_string())
 }
