@@ -3,7 +3,7 @@
 use crate::programs;
 use crate::sides::Side;
 use ottla_harness::files;
-use ottla_harness::launch::{Node, Program, Storage, ottla};
+use ottla_harness::launch::{Deployment, Node, Program, Storage, ottla};
 use ottla_harness::process::{self, Guard};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -110,4 +110,14 @@ impl Broker {
         command.args([format!("do={action}"), format!("topic={topic}")]).args(words);
         process::output(&mut command, Duration::from_secs(180)).map(drop)
     }
+}
+
+/// Starts the nodes with the flags of [`FLAGS`].
+pub(crate) fn start_nodes(deployment: &mut Deployment) -> Result<(), String> {
+    let flags = std::env::var(FLAGS).unwrap_or_default();
+    deployment
+        .nodes
+        .iter_mut()
+        .for_each(|node| node.flags.extend(flags.split_whitespace().map(str::to_owned)));
+    deployment.start_all()
 }

@@ -14,7 +14,6 @@ mod clients;
 pub(crate) mod cluster;
 mod commit_delay;
 pub(crate) mod fleet;
-mod memory_store;
 pub(crate) mod outbox;
 pub(crate) mod pipeline;
 mod probe;

@@ -10,8 +10,7 @@ use crate::sides::Side;
 use crate::work::{Backlog, BacklogReader, Client, Shape};
 use crate::{programs, system};
 use catch_up::Traffic;
-use ottla_harness::launch::cluster::Cluster;
-use ottla_harness::launch::{Node, Program, Storage, kafka, ottla};
+use ottla_harness::launch::{Deployment, Layout, Node, Storage, kafka};
 use ottla_harness::{files, process};
 use std::path::Path;
 use std::process::Command;
@@ -29,12 +28,12 @@ const RANGE_BYTES: u64 = 4 << 20;
 
 #[derive(Default)]
 pub(crate) struct Backlogs {
-    deployment: Option<Deployment>,
+    setup: Option<Setup>,
 }
 
 impl Backlogs {
     pub(crate) fn catch_up(&mut self, client: Client, pause: Duration) -> Result<Sample, String> {
-        self.deployment = None;
+        self.setup = None;
         Traffic::start(pause)?.catch_up(client)
     }
 
@@ -45,44 +44,44 @@ impl Backlogs {
         side: Side,
         bytes: u64,
     ) -> Result<Sample, String> {
-        let running = self.deployment.take().filter(|running| running.key == (side, backlog));
-        let mut deployment = running.map_or_else(|| Deployment::start(side, backlog, bytes), Ok)?;
-        deployment.restart()?;
-        let process = deployment.node.process().ok_or("the node has exited")?.id();
-        let before = deployment.downloads();
+        let running = self.setup.take().filter(|running| running.key == (side, backlog));
+        let mut setup = running.map_or_else(|| Setup::start(side, backlog, bytes), Ok)?;
+        setup.restart()?;
+        let process = setup.node.process().ok_or("the node has exited")?.id();
+        let before = setup.downloads();
         let cpu_before = system::cpu_seconds(process)?;
         let machine_before = system::machine_cpu_seconds()?;
-        let mut sample = deployment.read(reader)?;
+        let mut sample = setup.read(reader)?;
         sample.add("machine_cpu", system::machine_cpu_seconds()? - machine_before);
-        if let Some((before, after)) = before.zip(deployment.downloads()) {
+        if let Some((before, after)) = before.zip(setup.downloads()) {
             sample.add("gets", f64::from(after.0 - before.0));
             sample.add("downloaded", (after.1 - before.1) as f64);
         }
         sample.add("broker_cpu", system::cpu_seconds(process)? - cpu_before);
         sample.add("peak", system::peak_mebibytes(process)?);
-        self.deployment = Some(deployment);
+        self.setup = Some(setup);
         Ok(sample)
     }
 }
 
 /// The fields are in the order in which they end.
-struct Deployment {
+struct Setup {
     key: (Side, Backlog),
     records: u64,
     node: Node,
     /// Of the cluster, only the store runs.
-    bucket: Option<(Arc<Relay>, Cluster)>,
+    bucket: Option<(Arc<Relay>, Deployment)>,
     data: DataFolder,
 }
 
-impl Deployment {
-    fn start(side: Side, backlog: Backlog, bytes: u64) -> Result<Deployment, String> {
+impl Setup {
+    fn start(side: Side, backlog: Backlog, bytes: u64) -> Result<Setup, String> {
         let folder = files::fresh_folder(&format!("bench/backlog-{side}"))?;
         let mut node = brokers::node(side, None, &format!("backlog-{side}"))?;
         node.flags.push("--http=off".to_owned());
         let mut bucket = None;
         if side == Side::OttlaBucket {
-            let cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
+            let cluster = Deployment::builder(Layout::Bucket(0), &folder).build()?;
             // The delay decides how large slots are. Single records have one each anyway, and would take minutes.
             let delay = if backlog.shape == Shape::Sparse { Duration::ZERO } else { DELAY };
             let (relay, port) =
@@ -93,7 +92,7 @@ impl Deployment {
         let data = DataFolder(if bucket.is_some() { folder.join("store") } else { node.data() });
         node.start()?;
         let records = fill(&node, backlog, bytes)?;
-        Ok(Deployment { key: (side, backlog), records, node, bucket, data })
+        Ok(Setup { key: (side, backlog), records, node, bucket, data })
     }
 
     fn downloads(&self) -> Option<(u32, u64)> {
@@ -142,7 +141,10 @@ impl Deployment {
                 Sample::read(&process::output(command.arg(&state.0), LIMIT)?)
             }
             BacklogReader::RangedGets => {
-                ranged_gets(self.bucket.as_ref().ok_or("this side has no store")?.0.port, &self.data.0)
+                let Storage::Bucket(port) = self.node.storage else {
+                    return Err("this side has no store".to_owned());
+                };
+                ranged_gets(port, &self.data.0)
             }
         }
     }

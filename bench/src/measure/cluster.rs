@@ -3,13 +3,11 @@
 use super::relay::Relay;
 use super::worker::Worker;
 use super::{clients, probe};
-use crate::brokers::{DataFolder, FLAGS};
+use crate::brokers::{self, DataFolder};
 use crate::figures::Sample;
 use crate::sides::Side;
 use crate::work::{ClusterWork, JavaLoad};
-use ottla_harness::launch::cluster::{self, Cluster};
-use ottla_harness::launch::postgres::Pair;
-use ottla_harness::launch::{Node, Program, Storage, kafka, ottla};
+use ottla_harness::launch::{Deployment, Layout, Node, Storage, cluster, kafka, ottla};
 use ottla_harness::{files, process};
 use std::process::Command;
 use std::sync::Arc;
@@ -24,42 +22,36 @@ const LIMIT: Duration = Duration::from_secs(120);
 
 /// The cluster that runs. It starts when it is needed, and anew after a failure.
 #[derive(Default)]
-pub(crate) struct Clusters(Option<Deployment>);
+pub(crate) struct Clusters(Option<Setup>);
 
 impl Clusters {
     pub(crate) fn measure(&mut self, work: ClusterWork, side: Side, millis: u64) -> Result<Sample, String> {
         // A cluster that has had load still rewrites and deletes.
         let running =
             self.0.take().filter(|running| running.side == side && !matches!(work, ClusterWork::Idle));
-        let mut deployment = running.map_or_else(|| Deployment::start(side), Ok)?;
-        deployment.topic_number += 1;
+        let mut setup = running.map_or_else(|| Setup::start(side), Ok)?;
+        setup.topic_number += 1;
         let partitions = match work {
             ClusterWork::Java { partitions, .. } | ClusterWork::Librdkafka { partitions, .. } => partitions,
             _ => 6,
         };
-        deployment.administer(&[
-            "create",
-            &format!("--partitions={partitions}"),
-            "--replication-factor=3",
-        ])?;
+        setup.administer(&["create", &format!("--partitions={partitions}"), "--replication-factor=3"])?;
         let sample = match work {
-            ClusterWork::Java { load, .. } => deployment.java(load, millis),
-            ClusterWork::Librdkafka { settings, .. } => deployment.librdkafka(settings, millis),
-            ClusterWork::Takeover => deployment.takeover(),
-            ClusterWork::Idle => deployment.idle(20 * Duration::from_millis(millis)),
+            ClusterWork::Java { load, .. } => setup.java(load, millis),
+            ClusterWork::Librdkafka { settings, .. } => setup.librdkafka(settings, millis),
+            ClusterWork::Takeover => setup.takeover(),
+            ClusterWork::Idle => setup.idle(20 * Duration::from_millis(millis)),
         }?;
-        deployment.administer(&["delete"])?;
+        setup.administer(&["delete"])?;
         // What the system still has to write would slow down the next measurement.
         rustix::fs::sync();
-        self.0 = Some(deployment);
+        self.0 = Some(setup);
         Ok(sample)
     }
 }
 
 struct OttlaCluster {
-    cluster: Cluster,
-    /// PostgreSQL, if the cluster has a WAL.
-    pair: Option<Pair>,
+    cluster: Deployment,
     relay: Arc<Relay>,
 }
 
@@ -68,7 +60,7 @@ enum Servers {
     Kafka(Vec<Node>),
 }
 
-struct Deployment {
+struct Setup {
     side: Side,
     java: Worker,
     /// Each measurement has a new topic.
@@ -78,8 +70,8 @@ struct Deployment {
     _data: Vec<DataFolder>,
 }
 
-impl Deployment {
-    fn start(side: Side) -> Result<Deployment, String> {
+impl Setup {
+    fn start(side: Side) -> Result<Setup, String> {
         let folder = files::fresh_folder(&format!("bench/{side}"))?;
         let mut data = vec![DataFolder(folder.join("store"))];
         let java = clients::start_java()?;
@@ -88,26 +80,20 @@ impl Deployment {
             data.extend(nodes.iter().map(|node| DataFolder(node.data())));
             Servers::Kafka(nodes)
         } else {
-            let mut cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
-            let pair = if side == Side::OttlaNoWal {
+            let mut cluster =
+                Deployment::builder(Layout::cluster(3, side != Side::OttlaNoWal), &folder).build()?;
+            if side == Side::OttlaNoWal {
                 for (node, zone) in cluster.nodes.iter_mut().zip(ZONES) {
                     node.flags.push(format!("--zone={zone}"));
                 }
-                None
-            } else {
-                Some(cluster.start_postgres(&folder)?)
-            };
+            }
             let (relay, port) =
                 Relay::start(cluster.store_port(), STORE_DELAY).map_err(|error| error.to_string())?;
-            for node in &mut cluster.nodes {
-                node.storage = Storage::Bucket(port);
-                node.flags
-                    .extend(std::env::var(FLAGS).unwrap_or_default().split_whitespace().map(str::to_owned));
-            }
-            cluster.start()?;
-            Servers::Ottla(Box::new(OttlaCluster { cluster, pair, relay }))
+            cluster.nodes.iter_mut().for_each(|node| node.storage = Storage::Bucket(port));
+            brokers::start_nodes(&mut cluster)?;
+            Servers::Ottla(Box::new(OttlaCluster { cluster, relay }))
         };
-        Ok(Deployment { side, java, topic_number: 0, servers, _data: data })
+        Ok(Setup { side, java, topic_number: 0, servers, _data: data })
     }
 
     fn ottla(&mut self) -> Result<&mut OttlaCluster, String> {
@@ -155,14 +141,14 @@ impl Deployment {
     }
 
     fn database_bytes(&mut self) -> Result<Option<u64>, String> {
-        let pair = self.ottla().ok().and_then(|ottla| ottla.pair.as_ref());
+        let pair = self.ottla().ok().and_then(|ottla| ottla.cluster.database.as_ref());
         pair.map(|pair| pair.primary.log_position()).transpose()
     }
 
     /// Runs a producer, and adds to its sample what Ottla has written to PostgreSQL and to the bucket meanwhile.
     fn count_writes(
         &mut self,
-        produce: impl FnOnce(&mut Deployment) -> Result<Sample, String>,
+        produce: impl FnOnce(&mut Setup) -> Result<Sample, String>,
     ) -> Result<Sample, String> {
         let database_before = self.database_bytes()?;
         let puts_before = self.ottla().ok().map(|ottla| ottla.relay.puts());
@@ -181,9 +167,9 @@ impl Deployment {
     fn java(&mut self, load: JavaLoad, millis: u64) -> Result<Sample, String> {
         let replica = self.replica_setting()?;
         self.prepare_java(load, &replica, millis)?;
-        self.count_writes(|deployment| {
-            deployment.java.send("go")?;
-            deployment.finish_java(millis)
+        self.count_writes(|setup| {
+            setup.java.send("go")?;
+            setup.finish_java(millis)
         })
     }
 

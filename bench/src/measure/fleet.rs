@@ -2,12 +2,11 @@
 
 pub(crate) mod traffic;
 
-use super::memory_store::MemoryStore;
 use super::worker::Worker;
 use crate::figures::Sample;
 use crate::system;
 use crate::work::{Fleet, FleetLoad};
-use ottla_harness::launch::{Node, Program, cluster, ottla};
+use ottla_harness::launch::{Deployment, Layout, Node, cluster};
 use ottla_harness::{files, process};
 use std::path::PathBuf;
 use std::process::Command;
@@ -34,23 +33,19 @@ pub(super) fn prepare() -> Result<(), String> {
 }
 
 pub(crate) fn measure(Fleet { load, open_files }: Fleet) -> Result<Sample, String> {
-    let store = MemoryStore::start(STORE_DELAY).map_err(|error| error.to_string())?;
     let folder = files::fresh_folder("bench/fleet")?;
-    let mut nodes = cluster::nodes(&Program::Ottla(ottla::binary()), &folder, store.port)?;
-    for node in &mut nodes {
-        node.open_files = Some(open_files);
-        node.start()?;
-    }
-    let mut create = Command::new(ottla::binary());
-    create.args(["topic", "create", "--partitions=4", "-b", &cluster::bootstrap(&nodes)]);
+    let mut deployment =
+        Deployment::builder(Layout::Bucket(3), &folder).store_in_memory(STORE_DELAY).build()?;
+    deployment.nodes.iter_mut().for_each(|node| node.open_files = Some(open_files));
+    deployment.start_all()?;
+    let mut create = deployment.command(&["topic", "create", "--partitions=4"]);
     process::output(create.args((0..TOPICS).map(|number| format!("fleet-{number}"))), LIMIT)?;
 
     let outcome = match load {
-        FleetLoad::Groups(groups) => consumers(&mut nodes, groups),
-        FleetLoad::Wave(clients) => wave(&nodes, clients, clients < open_files / 2),
+        FleetLoad::Groups(groups) => consumers(&mut deployment.nodes, groups),
+        FleetLoad::Wave(clients) => wave(&deployment.nodes, clients, clients < open_files / 2),
     };
-    // The leader goes last, so that no other node takes over.
-    nodes.iter_mut().rev().for_each(Node::kill);
+    deployment.kill_all();
     outcome
 }
 

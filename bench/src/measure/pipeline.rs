@@ -1,16 +1,14 @@
 //! Applications of stock clients from end to end. One side runs at a time.
 
 use super::commit_delay;
-use super::memory_store::MemoryStore;
 use super::worker::Worker;
-use crate::brokers::{self, DataFolder, FLAGS};
+use crate::brokers::{self, DataFolder};
 use crate::figures::Sample;
 use crate::programs;
 use crate::sides::Side;
 use crate::work::{Client, PipelineWork};
 use ottla_harness::e2e::clients;
-use ottla_harness::launch::postgres::Pair;
-use ottla_harness::launch::{Node, Program, cluster, kafka, ottla};
+use ottla_harness::launch::{Deployment, Layout, Node, Program, kafka, ottla};
 use ottla_harness::{files, process};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -34,7 +32,7 @@ pub(crate) struct Pipelines {
     /// All sides share it, so that its code is compiled once.
     java: Option<Worker>,
     /// Apache Kafka stays warm. Ottla starts anew, so that its background work does not affect the next measurement.
-    kafka: Option<Deployment>,
+    kafka: Option<Setup>,
     /// Each measurement has topics and groups of its own.
     number: u32,
 }
@@ -47,23 +45,20 @@ impl Pipelines {
         other: Option<&Path>,
         millis: u64,
     ) -> Result<Sample, String> {
-        let deployment = self
-            .kafka
-            .take()
-            .filter(|_| side.is_kafka())
-            .map_or_else(|| Deployment::start(side, other), Ok)?;
+        let setup =
+            self.kafka.take().filter(|_| side.is_kafka()).map_or_else(|| Setup::start(side, other), Ok)?;
         let mut client = match work.client {
             Client::Java => self.java.take().map_or_else(start_java, Ok)?,
             Client::Librdkafka => start_librdkafka()?,
         };
         self.number += 1;
         let name = format!("pipeline-{}", self.number);
-        deployment.administer(&["create", "--partitions=6"], &name)?;
+        setup.administer(&["create", "--partitions=6"], &name)?;
 
         let request =
-            format!("{} {} {name} {millis} {}", work.kind, deployment.bootstrap, work.records_per_second);
+            format!("{} {} {name} {millis} {}", work.kind, setup.bootstrap, work.records_per_second);
         client.ask(&request, "measuring", LIMIT)?;
-        let puts = || deployment.store.as_ref().map(MemoryStore::puts);
+        let puts = || setup.cluster.as_ref().map(|cluster| cluster.memory_store().puts());
         let puts_before = puts();
         let line = client.receive("done ", LIMIT + Duration::from_millis(millis))?;
         let mut sample = Sample::read(line.trim_start_matches("done "))?;
@@ -73,8 +68,8 @@ impl Pipelines {
         }
         client.receive("closed", LIMIT)?;
 
-        deployment.administer(&["delete"], &name)?;
-        self.kafka = side.is_kafka().then_some(deployment);
+        setup.administer(&["delete"], &name)?;
+        self.kafka = side.is_kafka().then_some(setup);
         if work.client == Client::Java {
             self.java = Some(client);
         }
@@ -95,29 +90,27 @@ fn start_librdkafka() -> Result<Worker, String> {
     Worker::start(command.arg("-u").arg(process::root().join("e2e/bench/pipeline/pipeline.py")))
 }
 
-/// The nodes are declared first, so that they stop while their stores still run.
-struct Deployment {
-    _nodes: Vec<Node>,
+/// Either a broker or a cluster. The broker is declared before its data, so that it stops first.
+struct Setup {
+    _broker: Option<(Node, DataFolder)>,
+    cluster: Option<Deployment>,
     bootstrap: String,
-    store: Option<MemoryStore>,
-    _database: Option<Pair>,
-    _data: Option<DataFolder>,
 }
 
-impl Deployment {
-    fn start(side: Side, other: Option<&Path>) -> Result<Deployment, String> {
+impl Setup {
+    fn start(side: Side, other: Option<&Path>) -> Result<Setup, String> {
         let other_binary = || other.map(Path::to_owned).ok_or("the other build needs --other");
         match side {
             Side::Bucket | Side::BucketEarly | Side::Wal | Side::WalEarly => {
-                Deployment::start_cluster(side, ottla::binary())
+                Setup::start_cluster(side, ottla::binary())
             }
-            Side::OtherBucketEarly => Deployment::start_cluster(Side::BucketEarly, other_binary()?),
-            Side::OtherWalEarly => Deployment::start_cluster(Side::WalEarly, other_binary()?),
-            _ => Deployment::start_broker(side, other),
+            Side::OtherBucketEarly => Setup::start_cluster(Side::BucketEarly, other_binary()?),
+            Side::OtherWalEarly => Setup::start_cluster(Side::WalEarly, other_binary()?),
+            _ => Setup::start_broker(side, other),
         }
     }
 
-    fn start_broker(side: Side, other: Option<&Path>) -> Result<Deployment, String> {
+    fn start_broker(side: Side, other: Option<&Path>) -> Result<Setup, String> {
         let mut node = brokers::node(side, other, &side.to_string())?;
         node.flags.push("--http=off".to_owned());
         if side == Side::Limit {
@@ -126,35 +119,23 @@ impl Deployment {
             node.advertised = Some(proxy.to_string());
         }
         node.start()?;
-        Ok(Deployment {
-            bootstrap: node.advertised.clone().unwrap_or_else(|| node.address().to_string()),
-            _data: Some(DataFolder(node.data())),
-            _nodes: vec![node],
-            store: None,
-            _database: None,
-        })
+        let bootstrap = node.advertised.clone().unwrap_or_else(|| node.address().to_string());
+        let data = DataFolder(node.data());
+        Ok(Setup { _broker: Some((node, data)), cluster: None, bootstrap })
     }
 
-    fn start_cluster(side: Side, binary: PathBuf) -> Result<Deployment, String> {
+    fn start_cluster(side: Side, binary: PathBuf) -> Result<Setup, String> {
         let folder = files::fresh_folder(&format!("bench/{side}"))?;
-        let store = MemoryStore::start(STORE_DELAY).map_err(|error| error.to_string())?;
-        let database =
-            matches!(side, Side::Wal | Side::WalEarly).then(|| Pair::start(&folder)).transpose()?;
-        let mut nodes = cluster::nodes(&Program::Ottla(binary), &folder, store.port)?;
-        if let Some(pair) = &database {
-            cluster::use_postgres(&mut nodes, pair);
+        let layout = Layout::cluster(3, matches!(side, Side::Wal | Side::WalEarly));
+        let mut cluster = Deployment::builder(layout, &folder)
+            .program(&Program::Ottla(binary))
+            .store_in_memory(STORE_DELAY)
+            .build()?;
+        if matches!(side, Side::BucketEarly | Side::WalEarly) {
+            cluster.set([("ottla.transactions.early.ack.pattern", ".*")]);
         }
-        for node in &mut nodes {
-            if matches!(side, Side::BucketEarly | Side::WalEarly) {
-                node.set([("ottla.transactions.early.ack.pattern", ".*")]);
-            }
-            node.flags.extend(std::env::var(FLAGS).unwrap_or_default().split_whitespace().map(str::to_owned));
-            node.start()?;
-        }
-        let bootstrap = cluster::bootstrap(&nodes);
-        // The leader stops last, so that no other node takes over.
-        nodes.reverse();
-        Ok(Deployment { _nodes: nodes, bootstrap, store: Some(store), _database: database, _data: None })
+        brokers::start_nodes(&mut cluster)?;
+        Ok(Setup { _broker: None, bootstrap: cluster.bootstrap(), cluster: Some(cluster) })
     }
 
     fn administer(&self, words: &[&str], name: &str) -> Result<(), String> {

@@ -37,7 +37,7 @@ const LIMIT: Duration = Duration::from_secs(3600);
 #[derive(Default)]
 pub(crate) struct Volumes {
     /// A broker with a backlog, and the sample of its producer.
-    backlog: Option<(Deployment, Sample)>,
+    backlog: Option<(Setup, Sample)>,
 }
 
 impl Volumes {
@@ -52,20 +52,20 @@ impl Volumes {
         let reader = match work {
             VolumeWork::Produce { partitions } => {
                 self.backlog = None;
-                return Deployment::start(side, other, unit)?.produce_with_retention(partitions, unit);
+                return Setup::start(side, other, unit)?.produce_with_retention(partitions, unit);
             }
             VolumeWork::Bucket { nodes, has_wal } => return bucket::measure(nodes, has_wal, unit),
             VolumeWork::ReadAll => Reader::All,
             VolumeWork::ReadOnePartition => Reader::OnePartition,
             VolumeWork::ReadBesideProducer { bytes_per_second } => Reader::Beside { bytes_per_second },
         };
-        let (mut deployment, filled) = match self.backlog.take() {
+        let (mut setup, filled) = match self.backlog.take() {
             Some(running) if running.0.broker.side == side => running,
-            _ => Deployment::start(side, other, unit)?.fill(unit)?,
+            _ => Setup::start(side, other, unit)?.fill(unit)?,
         };
-        deployment.cool_down()?;
-        let sample = deployment.read_backlog(reader, &filled)?;
-        self.backlog = Some((deployment, filled));
+        setup.cool_down()?;
+        let sample = setup.read_backlog(reader, &filled)?;
+        self.backlog = Some((setup, filled));
         Ok(sample)
     }
 }
@@ -78,14 +78,14 @@ enum Reader {
 }
 
 /// The fields are in the order in which they end.
-struct Deployment {
+struct Setup {
     broker: Broker,
     /// None if the volume cannot be throttled.
     device: Option<Device>,
 }
 
-impl Deployment {
-    fn start(side: Side, other: Option<&Path>, unit: u64) -> Result<Deployment, String> {
+impl Setup {
+    fn start(side: Side, other: Option<&Path>, unit: u64) -> Result<Setup, String> {
         let name = format!("volume-{side}");
         Device::remove_leftover(&brokers::folder(&name).join("data"));
         let node = brokers::node(side, other, &name)?;
@@ -94,7 +94,7 @@ impl Deployment {
                 eprintln!("bench: the volume is not throttled, and only bytes are counted: {why}")
             })
             .ok();
-        Ok(Deployment { broker: Broker::start_node(side, node)?, device })
+        Ok(Setup { broker: Broker::start_node(side, node)?, device })
     }
 
     fn produce_with_retention(&self, partitions: u32, unit: u64) -> Result<Sample, String> {
@@ -112,7 +112,7 @@ impl Deployment {
         })
     }
 
-    fn fill(self, unit: u64) -> Result<(Deployment, Sample), String> {
+    fn fill(self, unit: u64) -> Result<(Setup, Sample), String> {
         self.broker.create(BACKLOG_TOPIC, BACKLOG_PARTITIONS, "")?;
         self.broker.create(BUSY_TOPIC, 12, "")?;
         let line = start_clients(&self.broker.address, BACKLOG_TOPIC, BACKLOG * unit, 0)?

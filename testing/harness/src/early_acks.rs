@@ -1,9 +1,9 @@
 //! `cargo xtask early-acks`: stock clients run exactly-once pipelines while nodes are killed with acknowledged steps in
 //! their memory. e2e/workload/README.md describes the check.
 
-use crate::launch::postgres::Pair;
-use crate::launch::{Node, Storage, cluster, ottla};
-use crate::takeovers::deployment::{Delays, Deployment};
+use crate::files;
+use crate::launch::{Deployment, Layout};
+use crate::launch::{Node, ottla};
 use crate::workload::{self, Activity, Load, Setback, Workload};
 use crate::{false_alarms, process};
 use std::thread::sleep;
@@ -48,7 +48,6 @@ enum LogStore {
 struct Run {
     workloads: Vec<Workload>,
     deployment: Deployment,
-    _database: Option<Pair>,
 }
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
@@ -60,21 +59,18 @@ impl Run {
     fn start(options: &Options) -> Result<Run, String> {
         ottla::build()?;
         let clients = workload::prepare_clients(&options.clients)?;
-        let name = format!("early-acks-{:?}-{}", options.log, options.clients.join("-")).to_lowercase();
-        let mut deployment = Deployment::new(&name, Delays { request: STORE_DELAY, ..Delays::default() })?;
-        let database = (options.log == LogStore::Wal).then(|| Pair::start(&deployment.folder)).transpose()?;
-        if let Some(pair) = &database {
-            cluster::use_postgres(&mut deployment.nodes, pair);
-        }
-        if options.log == LogStore::Disk {
-            deployment.nodes.truncate(1);
-            deployment.nodes[0].storage = Storage::Folder;
-        }
-        for node in &mut deployment.nodes {
-            node.set([("ottla.transactions.early.ack.pattern", ".*")]);
-        }
+        let name = format!("early-acks/{:?}-{}", options.log, options.clients.join("-")).to_lowercase();
+        let layout = match options.log {
+            LogStore::Disk => Layout::Folder,
+            log => Layout::cluster(3, log == LogStore::Wal),
+        };
+        let mut deployment = Deployment::builder(layout, &files::fresh_folder(&name)?)
+            .store_in_memory(STORE_DELAY)
+            .with_metrics()
+            .build()?;
+        deployment.set([("ottla.transactions.early.ack.pattern", ".*")]);
         deployment.start_all()?;
-        let bootstrap = cluster::bootstrap(&deployment.nodes);
+        let bootstrap = deployment.bootstrap();
         let mut workloads = Vec::new();
         for client in clients {
             let mut workload =
@@ -84,7 +80,7 @@ impl Run {
             workload.start(command, LOAD, &deployment.folder)?;
             workloads.push(workload);
         }
-        Ok(Run { workloads, deployment, _database: database })
+        Ok(Run { workloads, deployment })
     }
 
     fn check(&mut self, kills: usize) -> Result<(), String> {

@@ -7,7 +7,8 @@ mod http;
 pub(crate) use faults::coordinate_on_first_node;
 
 use crate::e2e::clients::Client;
-use crate::launch::cluster::{Cluster, bootstrap};
+use crate::launch::cluster::bootstrap;
+use crate::launch::{Deployment, Layout};
 use crate::launch::{Node, Program, kafka, ottla};
 use crate::workload::{self, Activity, Load, Topics, Workload};
 use crate::{files, process};
@@ -78,11 +79,11 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     let mut failures = Vec::new();
     for fault in faults {
         let folder = files::fresh_folder(&format!("failover/{fault}-ottla"))?;
-        let mut cluster = Cluster::new(&program, &folder, &[])?;
+        let mut cluster = Deployment::builder(Layout::Bucket(3), &folder).program(&program).build()?;
         if fault.spares_replicas() {
             cluster.nodes.iter_mut().try_for_each(http::add_address)?;
         }
-        cluster.start()?;
+        cluster.start_all()?;
         let on_ottla = observe(&mut cluster.nodes, *fault, &clients.iter().collect::<Vec<_>>(), &folder)?;
         drop(cluster);
         print(&format!("{fault} on Ottla"), &on_ottla);

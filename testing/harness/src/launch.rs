@@ -11,11 +11,16 @@ use std::time::{Duration, Instant};
 pub mod apicurio;
 pub mod cluster;
 pub(crate) mod command_line;
+mod deployment;
 pub mod kafka;
+mod memory_store;
 pub mod ottla;
 pub mod postgres;
 pub(crate) mod secured;
 pub(crate) mod store;
+
+pub use deployment::{Builder, Deployment, Layout};
+pub use memory_store::{Delays, MemoryStore};
 
 /// The broker that a node runs.
 #[derive(Clone)]
@@ -161,6 +166,14 @@ impl Node {
         let number = port.number;
         self.reserved.push(port);
         Ok(number)
+    }
+
+    /// Gives a flag such as `--http` an address of its own, instead of any value that it had.
+    pub(crate) fn add_address(&mut self, flag: &str) -> Result<SocketAddr, String> {
+        let address = process::local(self.reserve_port()?);
+        self.flags.retain(|given| given.split('=').next() != Some(flag));
+        self.flags.push(format!("{flag}={address}"));
+        Ok(address)
     }
 
     /// Moves the plaintext listener to another port, from the next start on.

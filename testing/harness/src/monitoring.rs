@@ -3,8 +3,8 @@
 
 mod alerts;
 mod dashboard;
-mod deployment;
 mod prometheus;
+mod scraped;
 
 use crate::launch::store::Store;
 use crate::launch::{Program, ottla};

@@ -2,16 +2,17 @@
 //! e2e/registry/README.md describes the scenarios.
 
 use crate::files;
+use crate::launch::Layout;
 use crate::launch::Program;
 use clap::ValueEnum;
-use deployment::Deployment;
+use registries::Registries;
 use serde_json::{Value, json};
 use std::time::Instant;
 
 mod compare;
 mod consistency;
-mod deployment;
 mod kills;
+mod registries;
 mod serializers;
 
 /// What to run.
@@ -58,13 +59,13 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         let name = format!("{scenario:?}").to_lowercase();
         let begun = Instant::now();
         let folder = files::fresh_folder(&format!("registry/{name}-{}", options.nodes))?;
-        let deployment = match (scenario, is_cluster) {
+        let registries = match (scenario, is_cluster) {
             (Scenario::Secured, true) => Err("this scenario needs --nodes 1".to_owned()),
-            (Scenario::Secured, false) => Deployment::secured(&program, &folder),
-            (_, true) => Deployment::cluster(&program, &folder),
-            (_, false) => Deployment::single(&program, &folder),
+            (Scenario::Secured, false) => Registries::start(Layout::Folder, true, &program, &folder),
+            (_, true) => Registries::start(Layout::Bucket(3), false, &program, &folder),
+            (_, false) => Registries::start(Layout::Folder, false, &program, &folder),
         };
-        match deployment.and_then(|mut deployment| play(scenario, &mut deployment)) {
+        match registries.and_then(|mut registries| play(scenario, &mut registries)) {
             Ok(summary) => println!("{name}: ok after {:.0?}: {summary}", begun.elapsed()),
             Err(why) => {
                 println!("{name}: FAILED: {why}\nThe logs are in {}", folder.display());
@@ -75,15 +76,15 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if failures.is_empty() { Ok(()) } else { Err(format!("failed: {}", failures.join(", "))) }
 }
 
-fn play(scenario: Scenario, deployment: &mut Deployment) -> Result<String, String> {
+fn play(scenario: Scenario, registries: &mut Registries) -> Result<String, String> {
     let summary = match scenario {
-        Scenario::Serializers => serializers::evolve(deployment),
-        Scenario::Kills => kills::run(deployment),
-        Scenario::Consistency => consistency::run(&deployment.endpoints),
-        Scenario::Validation => serializers::validate(deployment),
-        Scenario::Secured => deployment.check_logins().and_then(|()| serializers::evolve(deployment)),
+        Scenario::Serializers => serializers::evolve(registries),
+        Scenario::Kills => kills::run(registries),
+        Scenario::Consistency => consistency::run(&registries.endpoints),
+        Scenario::Validation => serializers::validate(registries),
+        Scenario::Secured => registries.check_logins().and_then(|()| serializers::evolve(registries)),
     }?;
-    deployment.check().map(|()| summary)
+    registries.check().map(|()| summary)
 }
 
 fn expect_equal(what: &str, found: &Value, expected: &Value) -> Result<(), String> {

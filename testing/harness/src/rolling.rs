@@ -3,8 +3,8 @@
 
 use crate::e2e::clients::Client;
 use crate::failover::coordinate_on_first_node;
+use crate::launch::{Deployment, Layout};
 use crate::launch::{Node, cluster, kafka, ottla};
-use crate::takeovers::deployment::{Delays, Deployment};
 use crate::workload::{self, Activity, Load, Workload};
 use crate::{files, process};
 use std::path::Path;
@@ -158,8 +158,10 @@ fn drop_pauses_shared_by_kafka(pauses: &mut Vec<LongPause>, clients: &[Client]) 
 impl Check {
     fn start(clients: &[Client]) -> Result<Check, String> {
         ottla::build()?;
-        let mut deployment =
-            Deployment::new("rolling", Delays { request: Duration::from_millis(20), ..Delays::default() })?;
+        let mut deployment = Deployment::builder(Layout::Bucket(3), &files::fresh_folder("rolling")?)
+            .store_in_memory(Duration::from_millis(20))
+            .with_metrics()
+            .build()?;
         for (node, zone) in deployment.nodes.iter_mut().zip(ZONES) {
             node.set([("broker.rack", zone)]);
         }

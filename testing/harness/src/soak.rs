@@ -3,13 +3,12 @@
 
 use crate::{files, process};
 use clients::Clients;
-use deployment::{Deployment, Target};
 use kills::Killer;
 use sample::Sample;
 use std::path::{Path, PathBuf};
+use subject::{Subject, Target};
 
 mod clients;
-mod deployment;
 mod judge;
 mod kills;
 mod latencies;
@@ -17,6 +16,7 @@ mod metrics;
 mod plot;
 mod report;
 mod sample;
+mod subject;
 
 const MB: f64 = 1e6;
 const GB: f64 = 1e9;
@@ -99,7 +99,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     }
     let case = options.case_name();
     let name = format!("soak/{}", options.name.as_ref().unwrap_or(&case));
-    Deployment::remove_leftover_volume(&process::root().join("target").join(&name));
+    Subject::remove_leftover_volume(&process::root().join("target").join(&name));
     let folder = files::fresh_folder(&name)?;
     let soak = Soak { options, program: clients::build(&folder)? };
     let rate = match options.rate.or(options.kill.then_some(8.0)) {
@@ -139,12 +139,12 @@ impl Soak<'_> {
     /// Returns the bytes per second that brokers of their own take while the consumers keep up.
     fn measure_sustainable_rate(&self, folder: &Path) -> Result<f64, String> {
         println!("Measuring the sustainable rate");
-        let mut deployment = Deployment::start(self.options, &self.program, folder)?;
+        let mut subject = Subject::start(self.options, &self.program, folder)?;
         let flags = [format!("-window={}", self.options.against.window_bytes())];
-        let mut clients = Clients::start(&self.program, &deployment, &flags)?;
+        let mut clients = Clients::start(&self.program, &subject, &flags)?;
         let mut samples = Vec::new();
         loop {
-            self.watch(&mut deployment, &mut clients, &mut samples)?;
+            self.watch(&mut subject, &mut clients, &mut samples)?;
             if let Some(rate) = judge::sustained_rate(&samples) {
                 return Ok(rate);
             }
@@ -159,22 +159,22 @@ impl Soak<'_> {
         let options = self.options;
         // Linux would write back the output of a recent build 30 s later, in one burst that holds up the log's syncs.
         rustix::fs::sync();
-        let mut deployment = Deployment::start(options, &self.program, folder)?;
+        let mut subject = Subject::start(options, &self.program, folder)?;
         let flags = [
             format!("-rate={rate}"),
             format!("-short={}", options.kill),
             format!("-pause={}s", options.pause_seconds()),
         ];
-        let mut clients = Clients::start(&self.program, &deployment, &flags)?;
+        let mut clients = Clients::start(&self.program, &subject, &flags)?;
         let mut killer = options.kill.then(Killer::new);
         let is_last = |sample: &Sample| {
             sample.load.seconds >= options.max_seconds() || judge::shortfalls(options, sample).is_empty()
         };
         while !samples.last().is_some_and(is_last) {
             if let Some(killer) = &mut killer {
-                killer.kill_if_due(&mut deployment)?;
+                killer.kill_if_due(&mut subject)?;
             }
-            self.watch(&mut deployment, &mut clients, samples)?;
+            self.watch(&mut subject, &mut clients, samples)?;
         }
         println!("Reading the retained records again");
         let verification = clients.finish();
@@ -182,22 +182,22 @@ impl Soak<'_> {
         if let Some(last) = samples.last_mut() {
             clients.remaining().for_each(|load| last.load.latencies.add(&load.latencies));
         }
-        deployment.check()?;
+        subject.deployment.check()?;
         verification
     }
 
     /// Waits briefly for the clients' next sample, and records it together with the state of the brokers.
     fn watch(
         &self,
-        deployment: &mut Deployment,
+        subject: &mut Subject,
         clients: &mut Clients,
         samples: &mut Vec<Sample>,
     ) -> Result<(), String> {
-        deployment.check()?;
+        subject.deployment.check()?;
         let Some(load) = clients.poll()? else { return Ok(()) };
-        let sample = Sample::new(load, deployment.observe(), samples.last());
+        let sample = Sample::new(load, subject.observe(), samples.last());
         println!("{}", report::progress(&sample));
-        report::append_csv(&deployment.folder.join("samples.csv"), &sample)?;
+        report::append_csv(&subject.deployment.folder.join("samples.csv"), &sample)?;
         let gigabytes = sample.brokers.space_bytes / GB;
         samples.push(sample);
         if gigabytes > self.options.max_space_gigabytes {

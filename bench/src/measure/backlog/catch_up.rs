@@ -1,15 +1,13 @@
 //! A consumer that has been paused catches up on three nodes, while the load and two other clients continue.
 
 use super::{DELAY, LIMIT, TOPIC, consumer};
-use crate::brokers::FLAGS;
+use crate::brokers;
 use crate::figures::Sample;
-use crate::measure::memory_store::MemoryStore;
 use crate::measure::worker::Worker;
 use crate::work::Client;
 use crate::{programs, system};
-use ottla_harness::launch::{Node, Program, cluster, kafka, ottla};
+use ottla_harness::launch::{Deployment, Layout, kafka};
 use ottla_harness::{files, process};
-use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -24,25 +22,18 @@ pub(super) struct Traffic {
     /// The latencies of those clients during the pause.
     undisturbed: Sample,
     bootstrap: String,
-    nodes: Vec<Node>,
-    _store: MemoryStore,
+    deployment: Deployment,
 }
 
 impl Traffic {
     /// Returns when the traffic has run for the length of the pause.
     pub(super) fn start(pause: Duration) -> Result<Traffic, String> {
         let folder = files::fresh_folder("bench/backlog-catch-up")?;
-        let store = MemoryStore::start(DELAY).map_err(|error| error.to_string())?;
-        let mut nodes = cluster::nodes(&Program::Ottla(ottla::binary()), &folder, store.port)?;
-        for node in &mut nodes {
-            node.flags.extend(std::env::var(FLAGS).unwrap_or_default().split_whitespace().map(str::to_owned));
-            node.start()?;
-        }
-        let addresses: Vec<_> = nodes.iter().map(|node| node.address().to_string()).collect();
-        let bootstrap = addresses.join(",");
-        let mut create = Command::new(ottla::binary());
-        create.args(["topic", "create", TOPIC, &format!("--partitions={PARTITIONS}"), "-b", &bootstrap]);
-        process::output(&mut create, LIMIT)?;
+        let mut deployment =
+            Deployment::builder(Layout::Bucket(3), &folder).store_in_memory(DELAY).build()?;
+        brokers::start_nodes(&mut deployment)?;
+        let bootstrap = deployment.bootstrap();
+        deployment.run(&["topic", "create", TOPIC, &format!("--partitions={PARTITIONS}")])?;
 
         let mut java = programs::java(&kafka::fetch()?);
         java.arg(process::root().join("e2e/bench/data/Traffic.java"));
@@ -57,7 +48,7 @@ impl Traffic {
         latencies(&mut clients)?;
         sleep(pause - pause / 4);
         let undisturbed = latencies(&mut clients)?;
-        Ok(Traffic { clients, undisturbed, bootstrap, nodes, _store: store })
+        Ok(Traffic { clients, undisturbed, bootstrap, deployment })
     }
 
     /// Ends the traffic afterwards, because the store's memory grows for as long as it runs.
@@ -73,7 +64,7 @@ impl Traffic {
             sample.add(&format!("{name}_before"), self.undisturbed.get(name).ok_or_else(missing)?);
         }
         let mut peak = 0.0_f64;
-        for node in &self.nodes {
+        for node in &self.deployment.nodes {
             peak = peak.max(system::peak_mebibytes(node.process().ok_or("a node has exited")?.id())?);
         }
         sample.add("peak", peak);

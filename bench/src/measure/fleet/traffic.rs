@@ -2,12 +2,10 @@
 
 use super::{LIMIT, STORE_DELAY, ask, start_clients};
 use crate::figures::Sample;
-use crate::measure::memory_store::MemoryStore;
 use crate::sides::Side;
 use crate::system;
 use crate::work::Traffic;
-use ottla_harness::launch::postgres::Pair;
-use ottla_harness::launch::{Node, Program, cluster, ottla};
+use ottla_harness::launch::{Deployment, Layout, Node, cluster, ottla};
 use ottla_harness::{files, process};
 use ottla_test_support::relay::{self, Direction};
 use std::io;
@@ -45,11 +43,10 @@ fn start_proxy(leader: SocketAddr, counts: Arc<Counts>) -> io::Result<SocketAddr
 }
 
 pub(crate) fn measure(work: Traffic, side: Side) -> Result<Sample, String> {
-    let store = MemoryStore::start(STORE_DELAY).map_err(|error| error.to_string())?;
     let folder = files::fresh_folder("bench/fleet")?;
-    let database = (side == Side::Wal).then(|| Pair::start(&folder)).transpose()?;
-    let mut nodes = cluster::some_nodes(work.nodes, &Program::Ottla(ottla::binary()), &folder, store.port)?;
-    database.iter().for_each(|pair| cluster::use_postgres(&mut nodes, pair));
+    let layout = Layout::cluster(work.nodes, side == Side::Wal);
+    let mut deployment = Deployment::builder(layout, &folder).store_in_memory(STORE_DELAY).build()?;
+    let nodes = &mut deployment.nodes;
     let counts = Arc::<Counts>::default();
     let internal = process::local(nodes[0].reserve_port()?);
     let proxy = start_proxy(internal, Arc::clone(&counts)).map_err(|error| error.to_string())?;
@@ -58,8 +55,8 @@ pub(crate) fn measure(work: Traffic, side: Side) -> Result<Sample, String> {
         node.set(work.has_zones.then_some(("broker.rack", zone)));
         node.start()?;
     }
-    let outcome = observe(work, &nodes, &counts);
-    nodes.iter_mut().rev().for_each(Node::kill);
+    let outcome = observe(work, nodes, &counts);
+    deployment.kill_all();
     let mut sample = outcome?;
     if work.has_zones {
         let crossed =

@@ -3,7 +3,7 @@
 use crate::web::world::{Answer, HOSTILE, World, request};
 use axum::body::Body;
 use axum::http::{Method, StatusCode, header};
-use ottla_microscope::input::hex;
+use data_encoding::HEXLOWER;
 use ottla_wire::ApiKey;
 use ottla_wire::smallest_frame;
 use ottla_wire::tables::Direction;
@@ -27,7 +27,7 @@ async fn post(world: &World, fields: &[(&str, &[u8])]) -> Answer {
 async fn a_request_and_its_response_are_taken_apart() {
     let world = World::new().await;
     let both = [Direction::Request, Direction::Response]
-        .map(|direction| hex(&smallest_frame(ApiKey::TXN_OFFSET_COMMIT, direction, 5).unwrap()));
+        .map(|direction| HEXLOWER.encode(&smallest_frame(ApiKey::TXN_OFFSET_COMMIT, direction, 5).unwrap()));
     let answer = post(&world, &[("text", both.join("\n").as_bytes())]).await;
     assert_eq!(answer.status, StatusCode::OK);
     for text in ["TxnOffsetCommitRequest", "TxnOffsetCommitResponse", "81 bytes, read as hex", "id=\"f1b24\""]
@@ -40,7 +40,7 @@ async fn a_request_and_its_response_are_taken_apart() {
 #[tokio::test]
 async fn responses_need_their_api_and_version() {
     let world = World::new().await;
-    let response = hex(&smallest_frame(ApiKey::METADATA, Direction::Response, 12).unwrap());
+    let response = HEXLOWER.encode(&smallest_frame(ApiKey::METADATA, Direction::Response, 12).unwrap());
     let text = ("text", response.as_bytes());
     let answer = post(&world, &[text, ("responses", b"1")]).await;
     assert!(answer.text.contains("API and version: enter both"), "{}", answer.text);

@@ -1,7 +1,7 @@
 //! The two brokers of a run, each on a folder of its own.
 
 use super::Options;
-use crate::launch::cluster::{self, Cluster};
+use crate::launch::{Deployment, Layout, cluster};
 use crate::launch::{Node, Program};
 use crate::{files, process};
 use ottla_conformance::normal::Rules;
@@ -65,7 +65,7 @@ impl Kafka {
 pub(super) enum Ottla {
     Single(Box<Single>),
     /// With `--nodes 3`. The first node leads, and the replicas write every batch to a data object.
-    Cluster(Cluster),
+    Cluster(Box<Deployment>),
 }
 
 impl Ottla {
@@ -78,20 +78,21 @@ impl Ottla {
             let single = Single::start(Node::new(program, folder)?, options, setting)?;
             return Ok(Ottla::Single(Box::new(single)));
         }
-        let mut cluster = Cluster::new(&program, &folder, &options.settings())?;
+        let mut cluster = Deployment::builder(Layout::Bucket(3), &folder).program(&program).build()?;
+        cluster.set(options.settings());
         for node in &mut cluster.nodes {
             node.set([setting]);
             cluster::use_data_objects(node, 1);
         }
-        cluster.start()?;
-        Ok(Ottla::Cluster(cluster))
+        cluster.start_all()?;
+        Ok(Ottla::Cluster(Box::new(cluster)))
     }
 
     /// Kills it (`kill -9`), and starts it on the same data. Returns the address for requests.
     fn restart(&mut self) -> Result<SocketAddr, String> {
         match self {
             Ottla::Single(single) => single.node.start().map(|()| single.node.address()),
-            Ottla::Cluster(cluster) => cluster.start().map(|()| cluster.nodes[1].address()),
+            Ottla::Cluster(cluster) => cluster.start_all().map(|()| cluster.nodes[1].address()),
         }
     }
 
@@ -99,8 +100,8 @@ impl Ottla {
     pub(super) fn peer(&self) -> Peer {
         match self {
             Ottla::Single(single) => single.peer(),
-            Ottla::Cluster(Cluster { nodes, .. }) => {
-                Peer::new(nodes[1].address()).with_coordinator(nodes[0].address())
+            Ottla::Cluster(cluster) => {
+                Peer::new(cluster.nodes[1].address()).with_coordinator(cluster.nodes[0].address())
             }
         }
     }

@@ -1,8 +1,8 @@
 //! The broker under test: Ottla or Apache Kafka behind the proxy, or one that already runs.
 
 use super::proxy::Proxy;
-use crate::launch::cluster::{self, Cluster};
 use crate::launch::secured::{self, Credential, Secured};
+use crate::launch::{Deployment, Layout, cluster};
 use crate::launch::{Node, Program, settings_for_clients};
 use crate::{files, process, raw};
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -21,7 +21,7 @@ pub(crate) struct Broker {
     /// The proxy's control port.
     pub(crate) control: Option<u16>,
     _node: Option<Node>,
-    _cluster: Option<Cluster>,
+    _cluster: Option<Deployment>,
 }
 
 /// Starts Ottla, from this binary if one is given, or Kafka, or takes the broker at `HOST:PORT`.
@@ -32,7 +32,9 @@ pub(crate) fn start(against: &str, binary: Option<PathBuf>) -> Result<Broker, St
         "kafka" | "ottla" => start_plain(Node::new(program()?, folder()?)?),
         "ottla-secured" => start_secured(Node::new(program()?, folder()?)?, Credential::Password),
         "ottla-mtls" => start_secured(Node::new(program()?, folder()?)?, Credential::Certificate),
-        "ottla-bucket" => start_cluster(Cluster::new(&program()?, &folder()?, &settings_for_clients())?),
+        "ottla-bucket" => {
+            start_cluster(Deployment::builder(Layout::Bucket(3), &folder()?).program(&program()?).build()?)
+        }
         address => running(address),
     }
 }
@@ -79,7 +81,8 @@ fn start_secured(mut node: Node, credential: Credential) -> Result<Broker, Strin
 }
 
 /// Clients bootstrap at the last node, which is a replica and writes data objects.
-fn start_cluster(mut cluster: Cluster) -> Result<Broker, String> {
+fn start_cluster(mut cluster: Deployment) -> Result<Broker, String> {
+    cluster.set(settings_for_clients());
     let (last, others) = cluster.nodes.split_last_mut().ok_or("a cluster has no nodes")?;
     let proxy = Proxy::start(last.address())?;
     last.advertised = advertised(proxy.port);
@@ -87,6 +90,6 @@ fn start_cluster(mut cluster: Cluster) -> Result<Broker, String> {
     for node in others {
         node.advertised = advertised(proxy.add(node.address())?);
     }
-    cluster.start()?;
+    cluster.start_all()?;
     Ok(Broker { _cluster: Some(cluster), ..behind(&proxy, cluster::TITLE) })
 }

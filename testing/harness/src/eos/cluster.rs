@@ -4,7 +4,7 @@
 use super::database::Database;
 use crate::launch::cluster::announcement;
 use crate::launch::store::Store;
-use crate::launch::{self, Node, Program, Storage};
+use crate::launch::{self, Deployment, Layout, Node, Program, Storage};
 use crate::process::{self, Guard};
 use crate::rest::Endpoint;
 use ottla_test_support::relay;
@@ -37,7 +37,7 @@ pub(super) enum Wal {
 }
 
 pub(super) struct Cluster {
-    processes: launch::cluster::Cluster,
+    processes: Deployment,
     pub(super) database: Option<Database>,
     wal_store: Option<Store>,
     /// One for each node. It is locked while the node is cut off from the store.
@@ -59,11 +59,13 @@ impl Cluster {
     /// Starts the store, but no node.
     pub(super) fn new(binary: PathBuf, folder: &Path) -> Result<Cluster, String> {
         let program = Program::Ottla(binary.clone());
-        let mut processes = launch::cluster::Cluster::new(&program, folder, &launch::settings_for_clients())?;
+        let mut processes = Deployment::builder(Layout::Bucket(NODES), folder).program(&program).build()?;
+        processes.set(launch::settings_for_clients());
+        let store_port = processes.store_port();
         let mut gates = Vec::new();
         for (index, node) in processes.nodes.iter_mut().enumerate() {
             let gate = Arc::default();
-            let port = start_relay(processes.store.port.number, Arc::clone(&gate), STORE_DELAY)?;
+            let port = start_relay(store_port, Arc::clone(&gate), STORE_DELAY)?;
             gates.push(gate);
             node.storage = Storage::Bucket(port);
             node.set(SETTINGS);
@@ -90,7 +92,7 @@ impl Cluster {
     /// Starts the store of the slots, and returns its name.
     pub(super) fn start_wal(&mut self, wal: Wal, folder: &Path) -> Result<&'static str, String> {
         if wal == Wal::Postgres {
-            self.database = Some(Database::new(self.processes.start_postgres(folder)?));
+            self.database = Some(Database::new(self.processes.start_postgres()?));
             return Ok("PostgreSQL");
         }
         let store = self.wal_store.insert(Store::start(&folder.join("wal-store"))?);
@@ -105,8 +107,7 @@ impl Cluster {
     /// Call this before the nodes start.
     pub(super) fn use_early_acks(&mut self) -> Result<(), String> {
         for node in &mut self.processes.nodes {
-            let address = process::local(node.reserve_port()?);
-            node.flags.push(format!("--metrics={address}"));
+            let address = node.add_address("--metrics")?;
             node.set([("ottla.transactions.early.ack.pattern", ".*")]);
             self.metrics.push(Endpoint::new(address, ""));
         }
@@ -178,7 +179,7 @@ impl Cluster {
             0 | 2 => (self.nodes()[index].process(), format!("a pause of {}", self.describe(index))),
             1 | 3 => (None, format!("a cut between the store and {}", self.describe(index))),
             _ if wal_store.is_some() => (wal_store, "a pause of the second store".to_owned()),
-            _ => (Some(&self.processes.store.guard), "a pause of the store".to_owned()),
+            _ => (Some(&self.processes.store_server().guard), "a pause of the store".to_owned()),
         };
         let _cut = paused.is_none().then(|| self.gates[index].write());
         paused.into_iter().for_each(Guard::pause);
@@ -239,11 +240,12 @@ impl Cluster {
 
     /// Stops the single broker, imports its folder, and starts all nodes. Returns the summary of the import.
     pub(super) fn import_folder(&mut self) -> Result<String, String> {
+        let store_port = self.processes.store_port();
         let node = &mut self.processes.nodes[0];
         node.stop();
         let mut command = Command::new(&self.binary);
         command.args(["import", "folder"]).arg(node.data());
-        launch::ottla::use_bucket(&mut command, self.processes.store.port.number);
+        launch::ottla::use_bucket(&mut command, store_port);
         let output = process::capture(&mut command, TIMEOUT)?;
         let failure = || format!("`ottla import folder` failed: {}", output.stderr.trim());
         let summary = output.stdout.lines().next().ok_or_else(failure)?;
@@ -295,8 +297,8 @@ impl Cluster {
     /// Fails if a node has ended by itself.
     pub(super) fn check(&mut self) -> Result<(), String> {
         self.has_written_data_objects =
-            self.has_written_data_objects || self.processes.store.has_data_objects();
-        self.processes.nodes.iter_mut().try_for_each(Node::check)
+            self.has_written_data_objects || self.processes.store_server().has_data_objects();
+        self.processes.check()
     }
 }
 

@@ -3,9 +3,8 @@
 use super::connection::Connection;
 use super::metrics::Metrics;
 use super::{LIMIT, Options, Scenario};
-use crate::launch::{Node, Storage, cluster};
+use crate::launch::{Deployment, Layout, Node};
 use crate::rest::Endpoint;
-use crate::takeovers::deployment::{Delays, Deployment};
 use crate::{files, process};
 use ottla_wire::messages::MetadataRequest;
 use std::net::SocketAddr;
@@ -30,19 +29,14 @@ pub(super) struct Brokers {
 
 impl Brokers {
     pub(super) fn start(options: &Options) -> Result<Brokers, String> {
-        let name = format!("frameworks-{}", options.scenario.name());
-        let mut deployment = Deployment::new(&name, Delays { request: STORE_DELAY, ..Delays::default() })?;
-        if options.scenario == Scenario::Disk {
-            deployment.nodes.truncate(1);
-            deployment.nodes[0].storage = Storage::Folder;
-        }
+        let folder = files::fresh_folder(&format!("frameworks/{}", options.scenario.name()))?;
+        let layout = if options.scenario == Scenario::Disk { Layout::Folder } else { Layout::Bucket(3) };
+        let mut deployment =
+            Deployment::builder(layout, &folder).store_in_memory(STORE_DELAY).with_metrics().build()?;
         let has_pattern = !options.no_early_acks;
         let mut consoles = Vec::new();
         for node in &mut deployment.nodes {
-            let console = process::local(node.reserve_port()?);
-            node.flags.retain(|flag| !flag.starts_with("--http="));
-            node.flags.push(format!("--http={console}"));
-            consoles.push(console);
+            consoles.push(node.add_address("--http")?);
             if has_pattern {
                 node.set([("ottla.transactions.early.ack.pattern", ".*")]);
             }
@@ -60,7 +54,7 @@ impl Brokers {
     }
 
     pub(super) fn bootstrap(&self) -> String {
-        cluster::bootstrap(&self.deployment.nodes)
+        self.deployment.bootstrap()
     }
 
     pub(super) fn connection(&self) -> Connection {

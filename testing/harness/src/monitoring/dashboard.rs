@@ -1,8 +1,9 @@
 //! Gives one node and three nodes the same work, and compares the panels of the dashboard.
 
-use super::deployment::{Deployment, PARTITIONS, TOPIC};
 use super::prometheus::{Prometheus, SCRAPE_INTERVAL, Series};
+use super::scraped::{PARTITIONS, TOPIC, deploy, produce, start};
 use crate::launch::Program;
+use crate::launch::{Deployment, Layout};
 use crate::program::Running;
 use crate::{files, process};
 use serde_json::Value;
@@ -37,10 +38,10 @@ pub(super) fn agrees_on_one_node_and_three(program: &Program, name: &str) -> Res
     // The records are three days old, so that the duration of the test hardly changes their age.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let timestamp = format!("--timestamp=@{}", now.as_millis() - 3 * 86_400_000);
-    let expected = observe(Deployment::one_folder(program, &format!("{name}-single"))?, &timestamp, 1)?;
+    let expected = observe(deploy(Layout::Folder, program, &format!("{name}-single"))?, &timestamp, 1)?;
     for (is_leader_only, exporters) in [(false, 3), (true, 1)] {
-        let mut deployment = Deployment::three_nodes(program, &format!("{name}-{exporters}"))?;
-        for node in deployment.cluster.nodes.iter_mut().filter(|_| !is_leader_only) {
+        let mut deployment = deploy(Layout::Bucket(3), program, &format!("{name}-{exporters}"))?;
+        for node in deployment.nodes.iter_mut().filter(|_| !is_leader_only) {
             node.set([("ottla.metrics.leader.only", false)]);
         }
         for (panel, found) in observe(deployment, &timestamp, exporters)? {
@@ -58,7 +59,7 @@ pub(super) fn agrees_on_one_node_and_three(program: &Program, name: &str) -> Res
 
 /// `exporters` is the number of nodes that must export the figures of the cluster.
 fn observe(mut deployment: Deployment, timestamp: &str, exporters: u32) -> Result<Panels, String> {
-    let prometheus = deployment.start()?;
+    let prometheus = start(&mut deployment)?;
     let _open_transaction = work(&deployment, timestamp)?;
     std::thread::sleep(2 * SCRAPE_INTERVAL);
 
@@ -76,10 +77,10 @@ fn observe(mut deployment: Deployment, timestamp: &str, exporters: u32) -> Resul
 fn work(deployment: &Deployment, timestamp: &str) -> Result<Running, String> {
     // Several records could be batched differently in each run.
     for partition in 0..PARTITIONS {
-        deployment.produce("record\n", &[&format!("--partition={partition}"), timestamp])?;
+        produce(deployment, "record\n", &[&format!("--partition={partition}"), timestamp])?;
     }
     deployment.run(&["consume", TOPIC, "--from=earliest", "--exit-at-end"])?;
-    deployment.produce("record\n", &["--partition=0", "--transactional-id=ended", timestamp])?;
+    produce(deployment, "record\n", &["--partition=0", "--transactional-id=ended", timestamp])?;
     deployment.run(&["group", "reset", "billing", "--create", "--topic", TOPIC, "--to=earliest"])?;
     deployment.run(&["group", "reset", "queue", "--share", "--create", "--topic", TOPIC, "--to=earliest"])?;
     let words = [

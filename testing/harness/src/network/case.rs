@@ -4,9 +4,8 @@ use super::faults::{Fault, Promise};
 use super::topology::{Host, Topology};
 use super::{CLIENTS, LogStore, case_name, clocks};
 use crate::e2e::clients::Client;
-use crate::launch::cluster::{self, Cluster};
-use crate::launch::postgres::Pair;
-use crate::launch::{Node, Program, ottla};
+use crate::launch::Node;
+use crate::launch::{Deployment, Layout};
 use crate::rest::Endpoint;
 use crate::workload::{self, Activity, Load, Workload};
 use crate::{files, process};
@@ -45,8 +44,7 @@ struct Case {
     existing: Vec<Workload>,
     newcomers: Vec<Workload>,
     clients: Vec<Client>,
-    cluster: Cluster,
-    _database: Option<Pair>,
+    cluster: Deployment,
     topology: Topology,
     folder: PathBuf,
     /// The limits that were exceeded.
@@ -68,9 +66,8 @@ impl Case {
     fn start(fault: Fault, log: LogStore) -> Result<Case, String> {
         let folder = files::fresh_folder(&format!("network/{}", case_name(fault, log)))?;
         let topology = Topology::build()?;
-        let mut cluster = Cluster::new(&Program::Ottla(ottla::binary()), &folder, &[])?;
-        let database = (log == LogStore::Wal).then(|| cluster.start_postgres(&folder)).transpose()?;
-        if let Some(pair) = &database {
+        let mut cluster = Deployment::builder(Layout::cluster(3, log == LogStore::Wal), &folder).build()?;
+        if let Some(pair) = &cluster.database {
             pair.accept_other_hosts()?;
             cluster.set_wal(Some(&pair.url().replace("127.0.0.1", &Host::Wal.address().to_string())));
         }
@@ -87,10 +84,10 @@ impl Case {
                 clocks::make_adjustable(node)?;
             }
         }
-        cluster.start()?;
+        cluster.start_all()?;
 
         let clients = workload::load_clients(&CLIENTS)?;
-        let bootstrap = cluster::bootstrap(&cluster.nodes);
+        let bootstrap = cluster.bootstrap();
         let create = |suffix: &str| -> Result<Vec<Workload>, String> {
             let one = |client: &Client| {
                 let name = format!("{}{suffix}", client.name);
@@ -99,17 +96,8 @@ impl Case {
             clients.iter().map(one).collect()
         };
         let (existing, newcomers) = (create("")?, create("-new")?);
-        let mut case = Case {
-            fault,
-            existing,
-            newcomers,
-            clients,
-            cluster,
-            _database: database,
-            topology,
-            folder,
-            failures: Vec::new(),
-        };
+        let mut case =
+            Case { fault, existing, newcomers, clients, cluster, topology, folder, failures: Vec::new() };
         let begun = Instant::now();
         let load = if fault == Fault::SlowUplink { HEAVY_LOAD } else { LIGHT_LOAD };
         for (workload, client) in case.existing.iter_mut().zip(&case.clients) {
@@ -186,7 +174,7 @@ impl Case {
 
     /// The sick node names its fault, the others are ready, and one of those leads.
     fn check_nodes(&mut self) -> Result<(), String> {
-        self.cluster.nodes.iter_mut().try_for_each(Node::check)?;
+        self.cluster.check()?;
         let symptom = self.fault.symptom();
         let mut leaders = 0;
         for (index, node) in self.cluster.nodes.iter().enumerate() {
@@ -227,7 +215,7 @@ impl Case {
         let records: usize =
             self.existing.iter().chain(&self.newcomers).map(Workload::verify).sum::<Result<_, _>>()?;
         println!("  {records} records are exact");
-        self.cluster.nodes.iter_mut().try_for_each(Node::check)
+        self.cluster.check()
     }
 }
 

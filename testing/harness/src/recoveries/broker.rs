@@ -2,9 +2,7 @@
 
 use super::LIMIT;
 use crate::launch::ottla::{self, BUCKET};
-use crate::launch::postgres::Pair;
-use crate::launch::{Storage, cluster};
-use crate::takeovers::deployment::{Delays, Deployment};
+use crate::launch::{Deployment, Layout, Storage};
 use crate::{files, process};
 use ottla_test_support::s3::Objects;
 use std::path::Path;
@@ -31,42 +29,27 @@ pub(super) enum RecoveryKind {
     Wal,
 }
 
-/// The fields are dropped in their order.
 pub(super) struct Broker {
     kind: RecoveryKind,
     deployment: Deployment,
-    store_port: u16,
     /// The content of the store at the time of the copy.
     objects: Objects,
-    _database: Option<Pair>,
 }
 
 impl Broker {
     pub(super) fn start(kind: RecoveryKind) -> Result<Broker, String> {
-        let mut deployment =
-            Deployment::new(&format!("recoveries-{kind:?}").to_lowercase(), Delays::default())?;
-        deployment.nodes.truncate(1);
-        let database = (kind == RecoveryKind::Wal).then(|| Pair::start(&deployment.folder)).transpose()?;
-        if let Some(pair) = &database {
-            cluster::use_postgres(&mut deployment.nodes, pair);
-        }
-        let node = &mut deployment.nodes[0];
-        let Storage::Bucket(store_port) = node.storage else {
-            return Err("the node has no bucket".to_owned());
+        let layout = match kind {
+            RecoveryKind::Backup | RecoveryKind::Import | RecoveryKind::Until => Layout::Folder,
+            RecoveryKind::Resume => Layout::Archive,
+            RecoveryKind::Restore => Layout::Bucket(1),
+            RecoveryKind::Wal => Layout::Wal(1),
         };
-        match kind {
-            RecoveryKind::Backup | RecoveryKind::Import => node.storage = Storage::Folder,
-            RecoveryKind::Until => {
-                node.storage = Storage::Folder;
-                node.set([("ottla.history.ms", "10m")]);
-            }
-            RecoveryKind::Resume => {
-                node.flags.extend(["--archive".to_owned(), format!("--data={}", node.data().display())]);
-            }
-            RecoveryKind::Restore | RecoveryKind::Wal => {}
-        }
+        let folder = files::fresh_folder(&format!("recoveries/{kind:?}").to_lowercase())?;
+        let mut deployment =
+            Deployment::builder(layout, &folder).store_in_memory(Duration::ZERO).with_metrics().build()?;
+        deployment.set((kind == RecoveryKind::Until).then_some(("ottla.history.ms", "10m")));
         deployment.start_all()?;
-        Ok(Broker { kind, deployment, store_port, objects: Objects::default(), _database: database })
+        Ok(Broker { kind, deployment, objects: Objects::default() })
     }
 
     pub(super) fn address(&self) -> String {
@@ -84,7 +67,7 @@ impl Broker {
             RecoveryKind::Until => self.ottla("restore node-1/data copy --until now"),
             RecoveryKind::Restore | RecoveryKind::Resume | RecoveryKind::Wal => {
                 sleep(BUCKET_LAG);
-                self.objects = self.deployment.store.objects().clone();
+                self.objects = self.deployment.memory_store().objects().clone();
                 Ok(())
             }
         }
@@ -99,8 +82,8 @@ impl Broker {
         let node = &mut self.deployment.nodes[0];
         node.wal = None;
         files::remove_folder(&node.data())?;
-        self.deployment.store.objects().clone_from(&self.objects);
-        let bucket = Storage::Bucket(self.store_port);
+        self.deployment.memory_store().objects().clone_from(&self.objects);
+        let bucket = Storage::Bucket(self.deployment.store_port());
         let (line, storage) = match self.kind {
             RecoveryKind::Backup | RecoveryKind::Until => {
                 ("restore copy node-1/data --promote".to_owned(), Storage::Folder)
@@ -119,7 +102,10 @@ impl Broker {
     fn ottla(&self, line: &str) -> Result<(), String> {
         let mut command = Command::new(ottla::binary());
         command.args(line.split(' ')).current_dir(self.folder());
-        let output = process::output(ottla::use_store_by_variables(&mut command, self.store_port), LIMIT)?;
+        let output = process::output(
+            ottla::use_store_by_variables(&mut command, self.deployment.store_port()),
+            LIMIT,
+        )?;
         output.lines().for_each(|line| println!("  > {line}"));
         Ok(())
     }

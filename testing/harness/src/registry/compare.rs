@@ -1,7 +1,8 @@
 //! `cargo xtask registry --compare`: one script goes to Ottla and to Apicurio, and the differences of the responses
 //! must be exactly those of e2e/registry/compare/differences.toml.
 
-use super::deployment::Deployment;
+use super::registries::Registries;
+use crate::launch::Layout;
 use crate::launch::Program;
 use crate::launch::apicurio::{self, Apicurio};
 use crate::{files, process};
@@ -52,8 +53,10 @@ pub(super) fn run(program: &Program) -> Result<(), String> {
     let script = Script::parse(&read("requests.txt")?)?;
     let explanations = load_explanations()?;
     let folder = files::fresh_folder("registry/compare")?;
-    let ours = script
-        .play(&Deployment::single(program, &folder.join("ottla"))?.endpoints[0], &folder.join("ottla"))?;
+    let ours = script.play(
+        &Registries::start(Layout::Folder, false, program, &folder.join("ottla"))?.endpoints[0],
+        &folder.join("ottla"),
+    )?;
     let theirs =
         script.play(&Apicurio::start(&folder.join("apicurio"))?.endpoint(), &folder.join("apicurio"))?;
     let mut lines = Vec::new();

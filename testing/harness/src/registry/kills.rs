@@ -1,7 +1,7 @@
 //! `kill -9` while registrations run. Each acknowledged id must resolve to its schema afterwards, and no id may belong
 //! to two schemas.
 
-use super::deployment::Deployment;
+use super::registries::Registries;
 use super::{avro_body, expect_equal, parsed_schema};
 use crate::rest::{Endpoint, Response};
 use serde_json::{Value, json};
@@ -35,14 +35,14 @@ struct Progress {
     is_over: AtomicBool,
 }
 
-pub(super) fn run(deployment: &mut Deployment) -> Result<String, String> {
-    let endpoints = &deployment.endpoints.clone();
+pub(super) fn run(registries: &mut Registries) -> Result<String, String> {
+    let endpoints = &registries.endpoints.clone();
     let progress = &Progress::default();
     let mut registrations = Vec::new();
     thread::scope(|scope| {
         let spawn = |writer| scope.spawn(move || write(writer, endpoints, progress));
         let writers: Vec<_> = (0..WRITERS).map(spawn).collect();
-        let outcome = kill_repeatedly(deployment, progress);
+        let outcome = kill_repeatedly(registries, progress);
         progress.is_over.store(true, Ordering::Relaxed);
         for writer in writers {
             registrations.extend(writer.join().map_err(|_| "a writer has panicked")??);
@@ -57,16 +57,16 @@ pub(super) fn run(deployment: &mut Deployment) -> Result<String, String> {
     for (index, registration) in registrations.iter().enumerate() {
         check_stored(&endpoints[index % endpoints.len()], registration)?;
     }
-    check_deleted_id(deployment, highest_id)?;
+    check_deleted_id(registries, highest_id)?;
     Ok(format!("{} registrations through {KILLS} kills, which failed {failed} requests", registrations.len()))
 }
 
-fn kill_repeatedly(deployment: &mut Deployment, progress: &Progress) -> Result<(), String> {
+fn kill_repeatedly(registries: &mut Registries, progress: &Progress) -> Result<(), String> {
     for _ in 0..KILLS {
         await_registrations(progress)?;
-        deployment.kill_leader()?;
+        registries.kill_leader()?;
         progress.is_paused.store(true, Ordering::Relaxed);
-        deployment.recover()?;
+        registries.recover()?;
         progress.is_paused.store(false, Ordering::Relaxed);
     }
     await_registrations(progress)
@@ -146,8 +146,8 @@ fn check_stored(endpoint: &Endpoint, registration: &Registration) -> Result<(), 
 }
 
 /// Records may still carry the id of a deleted schema, so a restart must not give it to another.
-fn check_deleted_id(deployment: &mut Deployment, highest_id: u64) -> Result<(), String> {
-    let endpoint = deployment.endpoints[0].clone();
+fn check_deleted_id(registries: &mut Registries, highest_id: u64) -> Result<(), String> {
+    let endpoint = registries.endpoints[0].clone();
     let register = |subject: &str| {
         let path = format!("/subjects/{subject}/versions");
         endpoint.call("POST", &path, &avro_body(subject, "field", "long")).map(|body| body["id"].as_u64())
@@ -156,7 +156,7 @@ fn check_deleted_id(deployment: &mut Deployment, highest_id: u64) -> Result<(), 
     for path in ["/subjects/deleted", "/subjects/deleted?permanent=true"] {
         endpoint.call("DELETE", path, &Value::Null)?;
     }
-    deployment.crash()?;
+    registries.crash()?;
     let ids = [Some(highest_id), deleted_id, register("last")?];
     match ids.is_sorted_by(|earlier, later| earlier < later) {
         true => Ok(()),

@@ -1,6 +1,6 @@
 //! The scenarios with the programs of e2e/registry/clients. Each task is a new process, so no client has a cache.
 
-use super::deployment::Deployment;
+use super::registries::Registries;
 use super::{expect_equal, parsed_schema};
 use crate::e2e::clients::{self, Client};
 use crate::files;
@@ -59,13 +59,13 @@ impl Serializer {
     }
 
     /// Runs the program, and checks that it reports for each topic what is expected.
-    fn run(&self, deployment: &Deployment, task: &Task, expected: &Value) -> Result<(), String> {
-        let url = deployment.url(task.endpoint);
+    fn run(&self, registries: &Registries, task: &Task, expected: &Value) -> Result<(), String> {
+        let url = registries.url(task.endpoint);
         let what = format!("{} through {url}: {}, {} revision", self.name, task.action, task.revision);
         let argument = json!({
             "client": self.name,
             "action": task.action,
-            "bootstrap": deployment.bootstrap(),
+            "bootstrap": registries.bootstrap(),
             "registry": url,
             "revision": task.revision,
             "topics": task.topics,
@@ -73,7 +73,7 @@ impl Serializer {
         });
         let mut command = self.program.command()?;
         command.arg(argument.to_string()).env("NO_PROXY", "127.0.0.1").env("no_proxy", "127.0.0.1");
-        if let Some(secured) = &deployment.secured {
+        if let Some(secured) = &registries.secured {
             command.envs(secured.environment.clone());
             let authority = secured.environment.iter().filter(|(name, _)| *name == "E2E_CA");
             command.envs(authority.map(|(_, path)| ("NODE_EXTRA_CA_CERTS", path)));
@@ -94,7 +94,7 @@ struct Task {
     action: &'static str,
     revision: &'static str,
     topics: Topics,
-    /// The argument of [`Deployment::url`].
+    /// The argument of [`Registries::url`].
     endpoint: usize,
 }
 
@@ -109,23 +109,23 @@ fn read_json(path: &str) -> Result<Value, String> {
 
 /// Each serializer writes two revisions, is refused a third, and reads the records of all. Each of these steps uses
 /// the next endpoint, and the broker is killed after each revision.
-pub(super) fn evolve(deployment: &mut Deployment) -> Result<String, String> {
+pub(super) fn evolve(registries: &mut Registries) -> Result<String, String> {
     let serializers = Serializer::prepare("")?;
-    let produce = |deployment: &Deployment, step: usize, revision, expected: Value| {
+    let produce = |registries: &Registries, step: usize, revision, expected: Value| {
         serializers.iter().enumerate().try_for_each(|(index, serializer)| {
             let task =
                 Task { action: "produce", revision, topics: serializer.topics(), endpoint: index + step };
-            serializer.run(deployment, &task, &expected)
+            serializer.run(registries, &task, &expected)
         })
     };
     let mut values = Vec::new();
     for (step, revision) in REVISIONS.into_iter().enumerate() {
-        produce(deployment, step, revision, json!("produced"))?;
+        produce(registries, step, revision, json!("produced"))?;
         values.push(read_json(&format!("{revision}/value.json"))?);
-        deployment.crash()?;
+        registries.crash()?;
     }
-    produce(deployment, REVISIONS.len(), "incompatible", json!(409))?;
-    check_subjects(deployment)?;
+    produce(registries, REVISIONS.len(), "incompatible", json!(409))?;
+    check_subjects(registries)?;
     let mut records = 0;
     for (index, reader) in serializers.iter().enumerate() {
         let mut topics = Topics::new();
@@ -134,14 +134,14 @@ pub(super) fn evolve(deployment: &mut Deployment) -> Result<String, String> {
         }
         records += topics.len() * values.len();
         let task = Task { action: "consume", revision: "second", topics, endpoint: index };
-        reader.run(deployment, &task, &json!(values))?;
+        reader.run(registries, &task, &json!(values))?;
     }
     Ok(format!("{} serializers in {} formats have read {records} records", serializers.len(), TYPES.len()))
 }
 
 /// Each subject has the two revisions with their reference. The same Avro or JSON schema has one id for all clients.
-fn check_subjects(deployment: &Deployment) -> Result<(), String> {
-    let endpoint = &deployment.endpoints[0];
+fn check_subjects(registries: &Registries) -> Result<(), String> {
+    let endpoint = &registries.endpoints[0];
     for (schema_type, ending) in TYPES.into_iter().zip(["avsc", "proto", "json"]) {
         let mut first_id = None;
         for (name, _) in SERIALIZERS {
@@ -171,7 +171,7 @@ fn check_subjects(deployment: &Deployment) -> Result<(), String> {
 }
 
 /// librdkafka's producer sends good and bad records to topics that validate them. Only the good ones are stored.
-pub(super) fn validate(deployment: &Deployment) -> Result<String, String> {
+pub(super) fn validate(registries: &Registries) -> Result<String, String> {
     let serializers = Serializer::prepare("python")?;
     let verdicts = json!({
         "serialized": "produced",
@@ -183,8 +183,8 @@ pub(super) fn validate(deployment: &Deployment) -> Result<String, String> {
     let value = read_json("first/value.json")?;
     for (endpoint, serializer) in serializers.iter().enumerate() {
         let task = Task { action: "validate", revision: "first", topics: serializer.topics(), endpoint };
-        serializer.run(deployment, &task, &verdicts)?;
-        serializer.run(deployment, &Task { action: "consume", ..task }, &json!([value, value]))?;
+        serializer.run(registries, &task, &verdicts)?;
+        serializer.run(registries, &Task { action: "consume", ..task }, &json!([value, value]))?;
     }
     Ok("INVALID_RECORD for plain text and wrong ids; records with an id or a GUID pass".to_owned())
 }

@@ -1,7 +1,7 @@
 //! The process of e2e/soak, which produces, consumes and verifies.
 
-use super::deployment::Deployment;
 use super::sample::Load;
+use super::subject::Subject;
 use crate::program::Running;
 use crate::{files, process};
 use serde::Deserialize;
@@ -37,16 +37,12 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    pub(super) fn start(
-        program: &Path,
-        deployment: &Deployment,
-        flags: &[String],
-    ) -> Result<Clients, String> {
+    pub(super) fn start(program: &Path, subject: &Subject, flags: &[String]) -> Result<Clients, String> {
         let mut command = Command::new(program);
-        command.arg(format!("-brokers={}", deployment.bootstrap())).args(flags);
+        command.arg(format!("-brokers={}", subject.bootstrap())).args(flags);
         let (load_sender, loads) = mpsc::channel();
         let (verification_sender, verification) = mpsc::channel();
-        let process = Running::start(command, &deployment.folder, "clients", move |line| {
+        let process = Running::start(command, &subject.deployment.folder, "clients", move |line| {
             // The receivers are gone only after the soak has ended.
             if let Ok(load) = serde_json::from_str(line) {
                 let _ = load_sender.send(load);
@@ -54,7 +50,7 @@ impl Clients {
                 let _ = verification_sender.send(verification);
             }
         })?;
-        let log = deployment.folder.join("clients.log");
+        let log = subject.deployment.folder.join("clients.log");
         Ok(Clients { process, loads, verification, last_sample: Instant::now(), log })
     }
 

@@ -1,7 +1,7 @@
 //! Decides from the samples whether a soak has run long enough, and whether it has passed.
 
-use super::deployment::Target;
 use super::sample::{self, Sample};
+use super::subject::Target;
 use super::{GB, MB, Options};
 
 const MIN_KILLS: f64 = 4.0;

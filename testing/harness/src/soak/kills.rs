@@ -1,6 +1,6 @@
 //! `kill -9` at moments when the leader's metrics show a running job.
 
-use super::deployment::Deployment;
+use super::subject::Subject;
 use crate::launch::cluster;
 use std::time::{Duration, Instant};
 
@@ -20,27 +20,27 @@ impl Killer {
         Killer { last_restart: Instant::now(), interrupted: Vec::new() }
     }
 
-    pub(super) fn kill_if_due(&mut self, deployment: &mut Deployment) -> Result<(), String> {
+    pub(super) fn kill_if_due(&mut self, subject: &mut Subject) -> Result<(), String> {
         let Some(waited) = self.last_restart.elapsed().checked_sub(RECOVERY) else { return Ok(()) };
-        let leader = cluster::leader(&deployment.nodes).unwrap_or(0);
-        let running = deployment.metrics.running_jobs(leader);
+        let leader = cluster::leader(&subject.deployment.nodes).unwrap_or(0);
+        let running = subject.metrics.running_jobs(leader);
         let is_recent = |kind| self.interrupted.iter().rev().take(2).any(|kinds| kinds.contains(kind));
         if running.is_empty() || (waited < PATIENCE && running.iter().all(is_recent)) {
             return Ok(());
         }
         // The metrics do not say which replica runs a job, so every second kill takes both.
-        let kills_leader = deployment.nodes.len() == 1 || deployment.kills.is_multiple_of(2);
-        let victims = (0..deployment.nodes.len()).filter(|node| (*node == leader) == kills_leader);
+        let kills_leader = subject.deployment.nodes.len() == 1 || subject.kills.is_multiple_of(2);
+        let victims = (0..subject.deployment.nodes.len()).filter(|node| (*node == leader) == kills_leader);
         for node in victims.clone() {
-            deployment.nodes[node].kill();
-            deployment.metrics.note_restart(node);
+            subject.deployment.nodes[node].kill();
+            subject.metrics.note_restart(node);
             let role = if kills_leader { "leader" } else { "replica" };
             println!("killed node {} ({role}) during: {}", node + 1, running.join(", "));
         }
         for node in victims {
-            deployment.nodes[node].start()?;
+            subject.deployment.nodes[node].start()?;
         }
-        deployment.kills += 1;
+        subject.kills += 1;
         self.interrupted.push(running);
         self.last_restart = Instant::now();
         Ok(())

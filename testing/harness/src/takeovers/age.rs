@@ -1,7 +1,8 @@
 //! Compares takeovers on a young bucket with those on one that has many runs and a long history.
 
-use super::deployment::{Delays, Deployment};
+use super::three_nodes;
 use crate::launch::Node;
+use crate::launch::{Delays, Deployment};
 use crate::process;
 use bytes::Bytes;
 use ottla_client::BlockingConnection;
@@ -50,7 +51,7 @@ pub(super) fn run() -> Result<(), String> {
 
 fn measure(is_old: bool) -> Result<Times, String> {
     let name = if is_old { "old" } else { "young" };
-    let mut deployment = Deployment::new(name, Delays { page: PAGE_DELAY, ..Delays::default() })?;
+    let mut deployment = three_nodes(name, Delays { page: PAGE_DELAY, ..Delays::default() })?;
     deployment.nodes.iter_mut().for_each(|node| node.set([("ottla.history.ms", 86_400_000)]));
     deployment.start(0)?;
     let mut connection = connect(&deployment.nodes[0])?;
@@ -90,7 +91,7 @@ fn measure(is_old: bool) -> Result<Times, String> {
 
 /// The keys sort before the real runs and slots of the current epoch, as older ones do.
 fn add_history(deployment: &Deployment) -> Result<(), String> {
-    let mut objects = deployment.store.objects();
+    let mut objects = deployment.memory_store().objects();
     let log = format!("{PREFIX}/log/");
     let newest_slot = objects.keys().rfind(|key| key.starts_with(&log)).ok_or("the bucket has no log")?;
     let epoch = newest_slot.rsplit_once('/').map_or("", |(epoch, _)| epoch).to_owned();

@@ -1,6 +1,6 @@
 //! Restarts the replicas of a cluster that has a long log of small transactions.
 
-use super::deployment::{Delays, Deployment};
+use super::{start_workers, three_nodes};
 use crate::workload;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -16,9 +16,9 @@ pub(super) fn run(minutes: u64) -> Result<(), String> {
     let mut cases = Vec::new();
     for request in STORE_DELAYS {
         let name = format!("restart-{}-ms", request.as_millis());
-        let mut deployment = Deployment::new(&name, Delays { request, ..Delays::default() })?;
+        let mut deployment = three_nodes(&name, request)?;
         deployment.start_all()?;
-        let workers = deployment.start_workers("workers")?;
+        let workers = start_workers(&deployment, "workers")?;
         cases.push((request, workers, deployment));
     }
     sleep(Duration::from_secs(60 * minutes));

@@ -1,6 +1,7 @@
 //! Ends the leader again and again under transactional workers of librdkafka at their default settings.
 
-use super::deployment::{Delays, Deployment};
+use super::{start_workers, three_nodes};
+use crate::launch::Deployment;
 use crate::process;
 use crate::workload::{self, Activity};
 use std::thread::sleep;
@@ -16,9 +17,9 @@ const PAUSE: Duration = Duration::from_millis(3500);
 
 pub(super) fn run(count: usize) -> Result<(), String> {
     workload::prepare_clients(&["librdkafka"])?;
-    let mut deployment = Deployment::new("stalls", Delays { request: STORE_DELAY, ..Delays::default() })?;
+    let mut deployment = three_nodes("stalls", STORE_DELAY)?;
     deployment.start_all()?;
-    let mut workers = deployment.start_workers("workers")?;
+    let mut workers = start_workers(&deployment, "workers")?;
     let mut stalls = 0;
     let mut longest = Duration::ZERO;
     for number in 1..=count {
@@ -33,7 +34,7 @@ pub(super) fn run(count: usize) -> Result<(), String> {
         } else {
             println!("takeover {number}: {} has stalled after {event}", workers.name);
             stalls += 1;
-            workers = deployment.start_workers(&format!("workers-{number}"))?;
+            workers = start_workers(&deployment, &format!("workers-{number}"))?;
         }
     }
     workers.stop_producing()?;

@@ -1,7 +1,7 @@
 //! Producers send as fast as they may while the bucket is slow. The lag of the WAL's copy is measured outside the
 //! broker: each record carries the time at which it was sent, and the check looks for it in the bundles.
 
-use super::deployment::Deployment;
+use super::case::Case;
 use super::requests::{self, LIMIT, PRODUCE_VERSION};
 use crate::launch::Storage;
 use ottla_client::BlockingConnection;
@@ -22,14 +22,14 @@ const STAMP_DIGITS: usize = 8;
 const PIECE_BYTES: usize = 32 << 10;
 
 /// Each upload carries 1.5 MB/s, so the producers reach twice that only if several run at once.
-pub(super) fn slow_uploads(deployment: &mut Deployment) -> Result<(), String> {
-    check(deployment, 3e6, |bytes| sleep(Duration::from_secs_f64(bytes as f64 / 1.5e6)))
+pub(super) fn slow_uploads(case: &mut Case) -> Result<(), String> {
+    check(case, 3e6, |bytes| sleep(Duration::from_secs_f64(bytes as f64 / 1.5e6)))
 }
 
 /// All uploads share 2 MB/s, so only throttling keeps the copy close.
-pub(super) fn slow_bucket(deployment: &mut Deployment) -> Result<(), String> {
+pub(super) fn slow_bucket(case: &mut Case) -> Result<(), String> {
     let busy_until = Mutex::new(Instant::now());
-    check(deployment, 1e6, move |bytes| {
+    check(case, 1e6, move |bytes| {
         for _ in 0..bytes / PIECE_BYTES {
             let mut end = busy_until.lock().unwrap_or_else(PoisonError::into_inner);
             *end = Instant::now().max(*end) + Duration::from_secs_f64(PIECE_BYTES as f64 / 2e6);
@@ -42,7 +42,7 @@ pub(super) fn slow_bucket(deployment: &mut Deployment) -> Result<(), String> {
 
 /// `transfer` takes as long as an upload of so many bytes.
 fn check(
-    deployment: &mut Deployment,
+    case: &mut Case,
     min_bytes_per_second: f64,
     transfer: impl Fn(usize) + Send + Sync + 'static,
 ) -> Result<(), String> {
@@ -53,11 +53,10 @@ fn check(
         served.answer(&request)
     });
     let port = address.map_err(|error| format!("cannot start the store: {error}"))?.port();
-    deployment.cluster.nodes.truncate(1);
-    deployment.cluster.nodes[0].storage = Storage::Bucket(port);
-    deployment.start()?;
+    case.deployment.nodes[0].storage = Storage::Bucket(port);
+    case.start()?;
 
-    let node = deployment.cluster.nodes[0].address();
+    let node = case.deployment.nodes[0].address();
     let begun = Instant::now();
     let producers = Vec::from_iter((0..PRODUCERS).map(|_| std::thread::spawn(move || produce(node, begun))));
     let mut copied_until = Duration::ZERO;

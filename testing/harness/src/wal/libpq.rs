@@ -1,6 +1,6 @@
 //! Compares how Ottla and psql read connection strings, `PG…` variables and default files. The rows are in libpq.txt.
 
-use super::deployment::{Deployment, expect_no_password, expect_text};
+use super::case::{Case, expect_no_password, expect_text};
 use super::requests::LIMIT;
 use super::security::make_private;
 use crate::certificates::Authority;
@@ -18,25 +18,24 @@ host all,replication all 127.0.0.1/32 scram-sha-256
 local all all scram-sha-256
 ";
 
-pub(super) fn compare(deployment: &mut Deployment) -> Result<(), String> {
-    deployment.cluster.nodes.truncate(1);
-    deployment.start()?;
-    deployment.stop()?;
+pub(super) fn compare(case: &mut Case) -> Result<(), String> {
+    case.start()?;
+    case.stop()?;
     let closed = ReservedPort::new()?;
     let mut table = ROWS.replace("$B", "host=127.0.0.1 port=$PORT user=ottla");
-    for (name, value) in prepare(deployment)?.into_iter().chain([("$CLOSED", closed.number.to_string())]) {
+    for (name, value) in prepare(case)?.into_iter().chain([("$CLOSED", closed.number.to_string())]) {
         table = table.replace(name, &value);
     }
     let rows = table.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let failures =
-        Vec::from_iter(rows.filter_map(|row| Some(format!("\n{row}: {}", check(deployment, row).err()?))));
+        Vec::from_iter(rows.filter_map(|row| Some(format!("\n{row}: {}", check(case, row).err()?))));
     if failures.is_empty() { Ok(()) } else { Err(failures.concat()) }
 }
 
 /// Configures the primary, writes the files, and returns the values of the table's placeholders.
-fn prepare(deployment: &mut Deployment) -> Result<[(&'static str, String); 9], String> {
-    let folder = &deployment.folder;
-    let pair = &mut deployment.pair;
+fn prepare(case: &mut Case) -> Result<[(&'static str, String); 9], String> {
+    let folder = &case.folder;
+    let pair = &mut case.pair;
     let authority = Authority::create(&folder.join("authority"))?;
     let client = authority.issue("client.pem", "certified")?;
     make_private(client.as_ref())?;
@@ -77,26 +76,24 @@ fn prepare(deployment: &mut Deployment) -> Result<[(&'static str, String); 9], S
     ])
 }
 
-fn check(deployment: &Deployment, row: &str) -> Result<(), String> {
+fn check(case: &Case, row: &str) -> Result<(), String> {
     let [string, environment, outcome] = Vec::from_iter(row.split('|').map(str::trim))[..] else {
         return Err("a row has three columns".to_owned());
     };
     let (kind, text) = outcome.split_once(' ').unwrap_or((outcome, ""));
-    let mut ottla = Command::new(&deployment.binary);
+    let mut ottla = Command::new(&case.binary);
     ottla.env_clear().args(["user", "list", "--bucket", BUCKET, "--wal", string]);
-    use_store(&mut ottla, deployment.cluster.store_port());
-    let (output, logins) = attempt(deployment, ottla, environment)?;
+    use_store(&mut ottla, case.deployment.store_port());
+    let (output, logins) = attempt(case, ottla, environment)?;
     expect_no_password(&output.stderr, "the message")?;
-    let mut psql = deployment.pair.primary.client("psql")?;
+    let mut psql = case.pair.primary.client("psql")?;
     psql.env_clear().args(["-Xwc", "SELECT 1", string]);
     match kind {
         "login" | "plain" => {
             expect_login("Ottla", (output, logins), text)?;
-            expect_login("psql", attempt(deployment, psql, environment)?, text)
+            expect_login("psql", attempt(case, psql, environment)?, text)
         }
-        "fails" if has_succeeded(&attempt(deployment, psql, environment)?.0) => {
-            Err("psql logs in".to_owned())
-        }
+        "fails" if has_succeeded(&attempt(case, psql, environment)?.0) => Err("psql logs in".to_owned()),
         "refused" if !logins.is_empty() => Err(format!("Ottla has connected: {logins:?}")),
         "fails" | "refused" if has_succeeded(&output) => Err("Ottla logs in".to_owned()),
         "fails" | "refused" => expect_text(&output.stderr, text),
@@ -119,12 +116,8 @@ fn expect_login(client: &str, (output, logins): (Output, Vec<String>), text: &st
 }
 
 /// Runs a client with a new home folder. Also returns the primary's log lines for its logins.
-fn attempt(
-    deployment: &Deployment,
-    mut client: Command,
-    environment: &str,
-) -> Result<(Output, Vec<String>), String> {
-    let home = deployment.folder.join("home");
+fn attempt(case: &Case, mut client: Command, environment: &str) -> Result<(Output, Vec<String>), String> {
+    let home = case.folder.join("home");
     files::remove_folder(&home)?;
     client.env("HOME", &home).env("PGPASSWORD", PASSWORD);
     for (name, value) in environment.split(' ').filter_map(|item| item.split_once('=')) {
@@ -135,7 +128,7 @@ fn attempt(
             client.env(name, value);
         }
     }
-    let log = &deployment.pair.primary.log;
+    let log = &case.pair.primary.log;
     let before = files::read(log)?.len();
     let output = process::capture(&mut client, LIMIT)?;
     let after = files::read(log)?;

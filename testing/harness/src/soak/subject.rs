@@ -4,9 +4,7 @@ use super::metrics::Metrics;
 use super::sample::Brokers;
 use super::{GB, Options};
 use crate::files;
-use crate::launch::cluster::Cluster;
-use crate::launch::store::Store;
-use crate::launch::{Node, Program, Storage};
+use crate::launch::{Deployment, Layout, Node, Program, Storage};
 use crate::process::{Guard, ReservedPort};
 use crate::throttled_volume::Device;
 use std::os::unix::fs::MetadataExt;
@@ -56,25 +54,23 @@ impl Target {
 struct DelayedStore {
     _proxy: Guard,
     port: ReservedPort,
-    _store: Store,
 }
 
 impl DelayedStore {
-    fn start(program: &Path, store: Store) -> Result<DelayedStore, String> {
+    fn start(program: &Path, store_port: u16) -> Result<DelayedStore, String> {
         let port = ReservedPort::new()?;
         let mut command = Command::new(program);
         command.arg(format!("-proxy-port={}", port.number));
-        command.arg(format!("-store-port={}", store.port.number)).arg("-delay=30ms");
+        command.arg(format!("-store-port={store_port}")).arg("-delay=30ms");
         let mut proxy = Guard::start(&mut command)?;
         proxy.await_port(Duration::from_secs(30), port.number).map_err(|why| format!("the proxy {why}"))?;
-        Ok(DelayedStore { _proxy: proxy, port, _store: store })
+        Ok(DelayedStore { _proxy: proxy, port })
     }
 }
 
 /// Dropping this ends the processes and removes their data. Their logs stay.
-pub(super) struct Deployment {
-    pub(super) folder: PathBuf,
-    pub(super) nodes: Vec<Node>,
+pub(super) struct Subject {
+    pub(super) deployment: Deployment,
     pub(super) metrics: Metrics,
     pub(super) kills: usize,
     store: Option<DelayedStore>,
@@ -82,41 +78,27 @@ pub(super) struct Deployment {
     data: PathBuf,
 }
 
-impl Deployment {
-    pub(super) fn start(options: &Options, clients: &Path, folder: &Path) -> Result<Deployment, String> {
+impl Subject {
+    pub(super) fn start(options: &Options, clients: &Path, folder: &Path) -> Result<Subject, String> {
         let program = Program::named(options.against.name(), None)?;
-        let mut deployment = Deployment {
-            folder: folder.to_owned(),
-            nodes: Vec::new(),
-            metrics: Metrics::default(),
-            kills: 0,
-            store: None,
-            volume: None,
-            data: folder.join("store"),
-        };
-        if options.against == Target::Cluster {
-            let Cluster { nodes, store } = Cluster::new(&program, folder, &[])?;
-            deployment.nodes = nodes;
-            deployment.store = Some(DelayedStore::start(clients, store)?);
-        } else {
-            let node = Node::new(program, folder.join(SINGLE_NODE))?;
-            deployment.data = node.data();
-            if options.throttled {
-                // With room to spare, because a broker behaves differently on a nearly full disk.
-                let bytes = 1.5 * options.max_space_gigabytes * GB;
-                deployment.volume = Some(Device::mount(&node.data(), bytes as u64)?);
-            }
-            deployment.nodes.push(node);
-        }
-        for node in &mut deployment.nodes {
-            if let Some(store) = &deployment.store {
+        let is_cluster = options.against == Target::Cluster;
+        let layout = if is_cluster { Layout::Bucket(3) } else { Layout::Folder };
+        let deployment = Deployment::builder(layout, folder).program(&program).build()?;
+        let data = if is_cluster { folder.join("store") } else { deployment.nodes[0].data() };
+        let store = is_cluster.then(|| DelayedStore::start(clients, deployment.store_port())).transpose()?;
+        // With room to spare, because a broker behaves differently on a nearly full disk.
+        let volume_bytes = (1.5 * options.max_space_gigabytes * GB) as u64;
+        let volume = options.throttled.then(|| Device::mount(&data, volume_bytes)).transpose()?;
+        let mut subject = Subject { deployment, metrics: Metrics::default(), kills: 0, store, volume, data };
+        for node in &mut subject.deployment.nodes {
+            if let Some(store) = &subject.store {
                 node.storage = Storage::Bucket(store.port.number);
             }
             if options.against == Target::Kafka {
                 // Kafka frees the space of DeleteRecords only at this check, so its default overfills the disk.
                 node.set([("log.retention.check.interval.ms", 30_000)]);
             } else {
-                let address = deployment.metrics.add_node(node.reserve_port()?);
+                let address = subject.metrics.add_node(node.reserve_port()?);
                 node.flags = vec!["--http=off".into(), "--stalls=200".into(), format!("--metrics={address}")];
             }
             if options.kill {
@@ -125,7 +107,7 @@ impl Deployment {
             node.start_limit = Duration::from_secs(240);
             node.start()?;
         }
-        Ok(deployment)
+        Ok(subject)
     }
 
     /// Unmounts the volume that an interrupted soak has left in its folder.
@@ -134,23 +116,19 @@ impl Deployment {
     }
 
     pub(super) fn bootstrap(&self) -> String {
-        self.nodes.iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
-    }
-
-    /// Fails if a node has exited.
-    pub(super) fn check(&mut self) -> Result<(), String> {
-        self.nodes.iter_mut().try_for_each(Node::check)
+        self.deployment.nodes.iter().map(|node| node.address().to_string()).collect::<Vec<_>>().join(",")
     }
 
     pub(super) fn observe(&mut self) -> Brokers {
         let resident_bytes = |node| 1024.0 * process_figure(node, "status", "VmRSS:").unwrap_or(0.0);
         let mut brokers = Brokers {
-            resident_bytes: self.nodes.iter().map(resident_bytes).collect(),
+            resident_bytes: self.deployment.nodes.iter().map(resident_bytes).collect(),
             space_bytes: allocated_bytes(&self.data) as f64,
             kills: self.kills,
             ..self.metrics.observe()
         };
-        if let Some(kafka) = self.nodes.iter().find(|node| matches!(node.program, Program::Kafka)) {
+        if let Some(kafka) = self.deployment.nodes.iter().find(|node| matches!(node.program, Program::Kafka))
+        {
             brokers.log_bytes = process_figure(kafka, "io", "write_bytes:").unwrap_or(0.0);
             brokers
                 .jobs
@@ -160,9 +138,9 @@ impl Deployment {
     }
 }
 
-impl Drop for Deployment {
+impl Drop for Subject {
     fn drop(&mut self) {
-        self.nodes.iter_mut().rev().for_each(Node::kill);
+        self.deployment.kill_all();
         self.store = None;
         self.volume = None;
         if let Err(error) = files::remove_folder(&self.data) {

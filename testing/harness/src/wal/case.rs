@@ -1,9 +1,8 @@
 //! The servers of one case, the records that they have acknowledged, and the checks that all cases use.
 
 use super::requests::{self, LIMIT, Record, TOPIC};
-use crate::launch::cluster::{self, Cluster};
 use crate::launch::postgres::{PASSWORD, Pair};
-use crate::launch::{self, Node, Program};
+use crate::launch::{self, Deployment, Layout, Node, Program, cluster};
 use crate::{files, process};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -18,60 +17,61 @@ const OBSERVATION: Duration = Duration::from_millis(1000);
 /// One thread for each node, which ends when its record is acknowledged.
 pub(super) struct PendingWrites(Vec<JoinHandle<Result<Record, String>>>);
 
-pub(super) struct Deployment {
-    pub(super) cluster: Cluster,
+pub(super) struct Case {
+    pub(super) deployment: Deployment,
     pub(super) pair: Pair,
     pub(super) binary: PathBuf,
     pub(super) folder: PathBuf,
     pub(super) acknowledged: Vec<Record>,
 }
 
-impl Deployment {
+impl Case {
     /// Starts the bucket and PostgreSQL, but no node.
-    pub(super) fn new(binary: &Path, folder: &Path) -> Result<Deployment, String> {
-        let mut cluster = Cluster::new(&Program::Ottla(binary.to_owned()), folder, &[])?;
-        let pair = cluster.start_postgres(folder)?;
+    pub(super) fn new(nodes: usize, binary: &Path, folder: &Path) -> Result<Case, String> {
+        let program = Program::Ottla(binary.to_owned());
+        let mut deployment = Deployment::builder(Layout::Bucket(nodes), folder).program(&program).build()?;
+        let pair = deployment.start_postgres()?;
         let binary = binary.to_owned();
-        Ok(Deployment { cluster, pair, binary, folder: folder.to_owned(), acknowledged: Vec::new() })
+        Ok(Case { deployment, pair, binary, folder: folder.to_owned(), acknowledged: Vec::new() })
     }
 
     /// Starts all nodes, and writes a record through each.
     pub(super) fn start(&mut self) -> Result<(), String> {
-        self.cluster.start()?;
+        self.deployment.start_all()?;
         self.create_topic()?;
         self.write_and_verify()
     }
 
     /// Makes the nodes accept a primary without a synchronous standby from their next start.
     pub(super) fn trust_storage(&mut self) {
-        self.cluster.set_wal(Some(&format!("{}&ottla_replication=storage", self.pair.url())));
+        self.deployment.set_wal(Some(&format!("{}&ottla_replication=storage", self.pair.url())));
     }
 
     /// Stops the nodes with SIGTERM.
     pub(super) fn stop(&mut self) -> Result<(), String> {
         self.check_nodes()?;
-        self.cluster.nodes.iter_mut().rev().for_each(Node::stop);
+        self.deployment.stop_all();
         Ok(())
     }
 
     pub(super) fn check_nodes(&mut self) -> Result<(), String> {
-        self.cluster.nodes.iter_mut().try_for_each(Node::check)
+        self.deployment.check()
     }
 
     /// Kills the leader and starts it again.
     pub(super) fn restart_leader(&mut self) -> Result<(), String> {
         self.check_nodes()?;
-        let leader = cluster::leader(&self.cluster.nodes).ok_or("no node leads")?;
-        self.cluster.nodes[leader].start()
+        let leader = self.deployment.leader()?;
+        self.deployment.nodes[leader].start()
     }
 
     fn running_nodes(&self) -> impl Iterator<Item = SocketAddr> {
-        self.cluster.nodes.iter().filter(|node| node.process().is_some()).map(Node::address)
+        self.deployment.nodes.iter().filter(|node| node.process().is_some()).map(Node::address)
     }
 
     /// Runs a command of `ottla` as a client of the first node.
     pub(super) fn client(&self, words: &[&str]) -> Result<String, String> {
-        self.client_of(self.cluster.nodes[0].address(), words)
+        self.client_of(self.deployment.nodes[0].address(), words)
     }
 
     fn client_of(&self, node: SocketAddr, words: &[&str]) -> Result<String, String> {
@@ -81,7 +81,8 @@ impl Deployment {
     /// A command of `ottla` that can reach both stores. The caller names them.
     pub(super) fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(&self.binary);
-        launch::ottla::use_store(command.args(words), self.cluster.store_port()).env("PGPASSWORD", PASSWORD);
+        launch::ottla::use_store(command.args(words), self.deployment.store_port())
+            .env("PGPASSWORD", PASSWORD);
         command
     }
 
@@ -118,7 +119,7 @@ impl Deployment {
 
     /// Sends this many records to the first node, each a little after the one before and on a connection of its own.
     pub(super) fn write_burst(&mut self, count: usize, padding: &str) -> Result<(), String> {
-        let node = self.cluster.nodes[0].address();
+        let node = self.deployment.nodes[0].address();
         let write = |_| {
             std::thread::sleep(Duration::from_millis(5));
             let value = format!("{:032x}{padding}", fastrand::u128(..));
@@ -221,15 +222,15 @@ impl Deployment {
     }
 
     pub(super) fn expect_no_password_in_logs(&self) -> Result<(), String> {
-        let mut logs = self.cluster.nodes.iter().map(Node::log).filter(|log| log.exists());
+        let mut logs = self.deployment.nodes.iter().map(Node::log).filter(|log| log.exists());
         logs.try_for_each(|log| expect_no_password(&files::read(&log)?, &log.display().to_string()))
     }
 }
 
-impl Drop for Deployment {
+impl Drop for Case {
     /// A node whose database is down would take seconds to stop.
     fn drop(&mut self) {
-        self.cluster.nodes.iter_mut().for_each(Node::kill);
+        self.deployment.nodes.iter_mut().for_each(Node::kill);
     }
 }
 
