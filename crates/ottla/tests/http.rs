@@ -2,17 +2,9 @@
 //! address is.
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
+use crate::web_client::{self, get};
 use ottla::{Broker, Config, Http, StartError};
-use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-
-fn get(address: SocketAddr, path: &str) -> String {
-    let mut stream = TcpStream::connect(address).unwrap();
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
-}
 
 #[test]
 fn an_embedded_broker_serves_http_if_asked() {
@@ -23,7 +15,7 @@ fn an_embedded_broker_serves_http_if_asked() {
         [("/ready", "\"ready\""), ("/", "<h1>Overview</h1>"), ("/metrics", "ottla_build_info")]
     {
         let answer = get(address, path);
-        assert!(answer.starts_with("HTTP/1.1 200") && answer.contains(expected), "{path}: {answer}");
+        assert!(answer.status == 200 && answer.body.contains(expected), "{path}: {answer:?}");
     }
     broker.stop().unwrap();
     assert!(TcpStream::connect(address).is_err(), "it stops with the broker");
@@ -31,18 +23,12 @@ fn an_embedded_broker_serves_http_if_asked() {
 
 /// Sends a form of the console, and returns the page that reviews the change.
 fn review(address: SocketAddr, action: &str, fields: &str) -> String {
-    let page = get(address, &format!("/actions/{action}"));
+    let page = get(address, &format!("/actions/{action}")).body;
     let token = page.split_once("name=\"token\" value=\"").unwrap().1.split('"').next().unwrap();
     let body = format!("token={token}&{fields}");
-    let mut stream = TcpStream::connect(address).unwrap();
-    write!(
-        stream,
-        "POST /actions/{action} HTTP/1.1\r\nHost: {address}\r\nOrigin: http://{address}\r\nConnection: close\r\n\
-         Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    )
-    .unwrap();
-    std::io::read_to_string(stream).unwrap()
+    let origin = format!("http://{address}");
+    let headers = [("origin", origin.as_str()), ("content-type", "application/x-www-form-urlencoded")];
+    web_client::request("POST", &format!("{origin}/actions/{action}"), &headers, &body).unwrap().body
 }
 
 #[test]
@@ -80,10 +66,7 @@ fn a_broker_that_can_read_no_request_is_not_ready() {
     let broker =
         Broker::in_memory().http("127.0.0.1:0").set("socket.request.max.bytes", "10").start().unwrap();
     let answer = get(broker.http_address().unwrap(), "/ready");
-    assert!(
-        answer.starts_with("HTTP/1.1 503") && answer.contains("socket.request.max.bytes is 10"),
-        "{answer}"
-    );
+    assert!(answer.status == 503 && answer.body.contains("socket.request.max.bytes is 10"), "{answer:?}");
 }
 
 #[test]
@@ -92,7 +75,7 @@ fn the_metrics_show_the_memory_of_the_state_and_its_refusals() {
         Broker::in_memory().http("127.0.0.1:0").set("ottla.memory.limit.bytes", "128MiB").start().unwrap();
     let refusal = broker.create_topic("large", 100_000).unwrap_err();
     assert!(refusal.to_string().contains("ottla.memory.limit.bytes"), "{refusal}");
-    let metrics = get(broker.http_address().unwrap(), "/metrics");
+    let metrics = get(broker.http_address().unwrap(), "/metrics").body;
     for line in [
         "ottla_state_refusals_total 1",
         "ottla_process_memory_limit_bytes 134217728",

@@ -20,3 +20,4 @@ mod security;
 mod serve;
 mod storage;
 mod tap;
+mod web_client;

@@ -5,10 +5,8 @@
 )]
 
 use crate::broker_process::BrokerProcess;
-use std::io::{Read, Write};
-use std::net::TcpStream;
+use crate::web_client;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const COMMIT: &str = env!("OTTLA_COMMIT");
@@ -36,11 +34,7 @@ fn only_the_long_version_names_the_commit() {
 fn the_log_and_the_metrics_name_the_commit() {
     let arguments = ["serve", "--memory", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"];
     let mut broker = BrokerProcess::start(ottla().args(arguments).stderr(Stdio::piped()));
-    let mut console = TcpStream::connect(broker.address_after("pages at http://")).unwrap();
-    console.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-    console.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n").unwrap();
-    let mut metrics = String::new();
-    console.read_to_string(&mut metrics).unwrap();
+    let metrics = web_client::get(broker.address_after("pages at http://"), "/metrics").body;
     let expected = format!("ottla_build_info{{version=\"{VERSION}\",commit=\"{COMMIT}\"}} 1");
     assert!(metrics.contains(&expected), "{metrics}");
 

@@ -1,12 +1,11 @@
 //! A build of `ottla`, and a broker of it as a child process.
 
 use crate::broker_process::BrokerProcess;
-use crate::compatibility::PATIENCE;
+use crate::web_client;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use std::ffi::OsString;
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
@@ -113,19 +112,9 @@ pub(crate) fn http_request(address: SocketAddr, method: &str, path: &str, body: 
 }
 
 fn try_request(address: SocketAddr, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
-    let login = format!("authorization: Basic {}", STANDARD.encode("admin:admin"));
-    let kind = if body.is_empty() { "" } else { "content-type: application/json\r\n" };
-    // HTTP/1.0 has no chunks.
-    let request = format!(
-        "{method} {path} HTTP/1.0\r\nhost: {address}\r\n{login}\r\n{kind}content-length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    stream.write_all(request.as_bytes()).ok()?;
-    let mut response = Vec::new();
-    stream.read_to_end(&mut response).ok()?;
-    let response = String::from_utf8_lossy(&response);
-    let (head, body) = response.split_once("\r\n\r\n")?;
-    Some((head[9..12].parse().unwrap(), body.to_owned()))
+    let login = format!("Basic {}", STANDARD.encode("admin:admin"));
+    let mut headers = vec![("authorization", login.as_str())];
+    headers.extend((!body.is_empty()).then_some(("content-type", "application/json")));
+    let page = web_client::request(method, &format!("http://{address}{path}"), &headers, body).ok()?;
+    Some((page.status, page.body))
 }

@@ -2,6 +2,7 @@
 
 use crate::faults::binary::{LONG, Ottla, data};
 use crate::faults::work;
+use crate::web_client;
 use ottla_client::{Client, Node};
 use ottla_wire::batch::{BatchBuilder, NewRecord};
 use ottla_wire::codec::Compression;
@@ -9,8 +10,7 @@ use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopic
 use ottla_wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_wire::messages::{CreateTopicsRequest, ProduceRequest};
 use serde_json::{Value, json};
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener};
 
 const LIMIT: u64 = 256 << 20;
 
@@ -51,12 +51,9 @@ impl Broker {
     /// Registers a further version. Returns its id, or else the error code.
     fn register(&self, schema_type: &str, schema: &str) -> Result<i32, i64> {
         let body = json!({"schemaType": schema_type, "schema": schema}).to_string();
-        let mut socket = TcpStream::connect(self.registry).unwrap();
-        let head = "POST /subjects/t-value/versions HTTP/1.1\r\nHost: localhost\r\nConnection: close";
-        write!(socket, "{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
-        let mut response = String::new();
-        socket.read_to_string(&mut response).unwrap();
-        let answer: Value = serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+        let url = format!("http://{}/subjects/t-value/versions", self.registry);
+        let answer: Value =
+            serde_json::from_str(&web_client::request("POST", &url, &[], &body).unwrap().body).unwrap();
         answer["id"].as_i64().map(|id| id as i32).ok_or_else(|| answer["error_code"].as_i64().unwrap())
     }
 

@@ -1,5 +1,6 @@
 //! Certificates, brokers, and connections with and without TLS.
 
+use crate::web_client::{self, Page};
 use ottla::{Broker, Builder};
 use ottla_auth::scram::{ClientExchange, Mechanism};
 use ottla_auth::secret::Secret;
@@ -300,18 +301,13 @@ pub(crate) fn alter_request(
 }
 
 /// The response to an HTTP request to a broker.
-pub(crate) fn http_get(broker: &Broker, path: &str) -> String {
-    http_get_at(broker.http_address().unwrap(), path)
-}
-
-pub(crate) fn http_get_at(address: SocketAddr, path: &str) -> String {
-    let request = format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n");
-    String::from_utf8(Client::plain(address).send_to_end(request.as_bytes())).unwrap()
+pub(crate) fn http_get(broker: &Broker, path: &str) -> Page {
+    web_client::get(broker.http_address().unwrap(), path)
 }
 
 /// The value of the series of `/metrics` whose line has this text.
 pub(crate) fn metric(broker: &Broker, text: &str) -> Option<f64> {
-    let all = http_get_at(broker.metrics_address().or(broker.http_address()).unwrap(), "/metrics");
+    let all = web_client::get(broker.metrics_address().or(broker.http_address()).unwrap(), "/metrics").body;
     all.lines().find(|line| !line.starts_with('#') && line.contains(text))?.rsplit(' ').next()?.parse().ok()
 }
 

@@ -2,6 +2,7 @@
 
 use super::{ORDER, StandIn, World};
 use crate::cli::{CommandResult, finish};
+use crate::web_client;
 use ottla::Broker;
 use serde_json::{Value, json};
 
@@ -28,14 +29,10 @@ impl World {
     /// `line` is the method and the path.
     fn call(&self, line: &str, body: &Value) -> Value {
         let (method, path) = line.split_once(' ').unwrap();
-        let agent = ureq::Agent::config_builder().http_status_as_error(false).proxy(None).build().new_agent();
-        let request = ureq::http::Request::builder().method(method).uri(format!("{}{path}", self.registry));
-        let request = request.header("content-type", "application/json");
-        let response = match body {
-            Value::Null => agent.run(request.body(()).unwrap()),
-            body => agent.run(request.body(body.to_string()).unwrap()),
-        };
-        serde_json::from_str(&response.unwrap().body_mut().read_to_string().unwrap()).unwrap()
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let headers = [("content-type", "application/json")];
+        let page = web_client::request(method, &format!("{}{path}", self.registry), &headers, &body).unwrap();
+        serde_json::from_str(&page.body).unwrap()
     }
 
     fn get(&self, path: &str) -> Value {
