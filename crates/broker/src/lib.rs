@@ -23,6 +23,7 @@ pub mod registry;
 mod security;
 mod server;
 mod session;
+mod timing;
 mod work;
 
 pub use api::{LocalRequestError, answer_locally, served_versions};

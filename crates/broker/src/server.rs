@@ -12,6 +12,7 @@ use crate::context::{Context, Role};
 use crate::net::{HandshakeThread, KeptConnection, ListenerTask, SharedByListeners};
 use crate::security::listeners::ServedListener;
 use crate::session::connections::ListedSession;
+use crate::timing::DRAIN_TIME;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,8 +23,6 @@ use tokio::time::{Instant, sleep};
 
 /// How often the key, certificate and user files are checked for changes (S-42, S-123).
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
-/// How long clients get to leave a node that is about to stop. A whole stop should fit into Docker's ten seconds.
-const DRAIN_TIME: Duration = Duration::from_secs(4);
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A broker that serves TCP listeners. Dropping it closes all connections immediately, whereas [`Server::stop`] sends

@@ -82,7 +82,7 @@ pub use ottla_disk_format::data_object::CAPACITY as OBJECT_CAPACITY;
 pub use ottla_disk_format::history::Checkpoint;
 pub use ottla_disk_format::record::{decode as decode_record, encode as encode_record};
 pub use ottla_disk_format::run::{BatchHead, CutBatch, PartCutter};
-pub use ottla_disk_format::slots::Excerpt;
+pub use ottla_disk_format::slots::{Excerpt, Timing};
 pub use prefetch::{Prefetch, Urgency, WantedRead};
 pub use range_cache::ReadCacheStats;
 pub use reader::LogReader;

@@ -18,25 +18,13 @@
 mod tests;
 
 use crate::observe::node_health::{FaultKind, NodeFault, NodeState, NodeStatus};
+use crate::timing::{
+    CLOCK_TOLERANCE, CONFIRMATION_TIME, FAULT_GRACE, HANDICAP, MAX_ISOLATION, REPORT_LIFETIME,
+    SAME_CAUSE_WINDOW,
+};
 use ottla_store::ClockSkew;
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// How long a replica serves clients without the leader. It covers a takeover.
-const MAX_ISOLATION: Duration = Duration::from_secs(10);
-/// A fault that has lasted this long is no longer an ordinary takeover or a slow request, and is reported.
-const GRACE: Duration = Duration::from_secs(4);
-/// How long a node must be worse off than another one before it yields. When an outage of the bucket ends, each node
-/// may first have to wait for a request to time out, which takes 5 s.
-const CONFIRMATION_TIME: Duration = Duration::from_secs(7);
-/// Nodes report every second, and a report is stale after this long.
-const REPORT_LIFETIME: Duration = Duration::from_secs(3);
-/// Two wall clocks agree if their readings differ by at most this much, which covers the age of a report.
-const SAME_TIME: Duration = Duration::from_secs(10);
-/// If a replica was last heard from this long before a fault began, that fault is not why it left.
-const SAME_CAUSE_WINDOW: Duration = Duration::from_secs(15);
-/// How much longer than others a node with a fault waits before it claims the log.
-const HANDICAP: Duration = Duration::from_secs(2);
 
 /// What a node tells another one about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -246,7 +234,8 @@ impl Health {
         self.worse_off_since = is_worse_off.then(|| self.worse_off_since.unwrap_or(now));
         // If the log is not growing, the leader may simply be gone, and this node must not delay its takeover.
         let Following { last_connection, last_growth, .. } = self.following;
-        let posts_notices = now >= last_connection + GRACE && last_growth >= last_connection + GRACE / 2;
+        let posts_notices =
+            now >= last_connection + FAULT_GRACE && last_growth >= last_connection + FAULT_GRACE / 2;
         self.following.is_cut_off |= posts_notices;
 
         let reason_to_yield = match self.state {
@@ -299,7 +288,8 @@ impl Health {
     /// gateways of the store, or at different moments. A handover would gain nothing then.
     fn has_better_clock(&self, peer: &Report) -> bool {
         let difference = self.wall_millis.zip(peer.wall_millis).map(|(own, other)| own.abs_diff(other));
-        !peer.has_wrong_clock && difference.is_none_or(|millis| Duration::from_millis(millis) > SAME_TIME)
+        !peer.has_wrong_clock
+            && difference.is_none_or(|millis| Duration::from_millis(millis) > CLOCK_TOLERANCE)
     }
 
     /// Whether possibly healthy replicas went silent at about the time that a store did, which was at `since`.
@@ -324,7 +314,7 @@ impl Health {
     /// The fault to report, whether or not the node yields for it.
     fn fault(&self, now: Duration) -> Option<NodeFault> {
         let of_role = match (self.state, self.leading.stalled_since) {
-            (NodeState::Leading, Some(since)) if now >= since + GRACE => {
+            (NodeState::Leading, Some(since)) if now >= since + FAULT_GRACE => {
                 let store = if self.has_wal { "WAL" } else { "bucket" };
                 Some(NodeFault::new(FaultKind::Log, format!("the {store} accepts no writes to the log")))
             }
@@ -334,7 +324,7 @@ impl Health {
             {
                 Some(NodeFault::new(FaultKind::Log, "the leader cannot write to the log"))
             }
-            _ => self.leader_fault(now, GRACE),
+            _ => self.leader_fault(now, FAULT_GRACE),
         };
         self.bucket_fault(now).or(of_role).or_else(|| self.clock_fault())
     }
@@ -364,7 +354,7 @@ impl Health {
     }
 
     fn lacks_bucket(&self, now: Duration) -> bool {
-        self.bucket_silent_since.is_some_and(|since| now >= since + GRACE / 2)
+        self.bucket_silent_since.is_some_and(|since| now >= since + FAULT_GRACE / 2)
     }
 
     fn has_long_been_worse_off(&self, now: Duration) -> bool {

@@ -9,6 +9,7 @@ use crate::host::{Delegation, Host, JobAssignment, JobOutcome, run_for_leader};
 use crate::peers::network::{ClusterKey, PeerStream};
 use crate::peers::requests::{self, PeerRequest, in_time};
 use crate::peers::service::PrivateService;
+use crate::timing::HEARTBEAT;
 use ottla_core::config::Settings;
 use ottla_store::LogReader;
 use ottla_types::LogPosition;
@@ -19,8 +20,6 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-/// How long the leader holds the request of an idle replica, and the time between two reports of a running job.
-const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// A replica that is slow, or cannot write to the bucket, would delay every job that it takes.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(30);
 
@@ -55,7 +54,7 @@ pub(super) async fn serve(
             if let Some((sender, outcome)) = running.take().zip(report.outcome) {
                 drop(sender.send(outcome));
             }
-            if let Ok(Ok(Delegation { assignment, outcome })) = timeout(REPORT_INTERVAL, next).await {
+            if let Ok(Ok(Delegation { assignment, outcome })) = timeout(HEARTBEAT, next).await {
                 response.assignment = Some(assignment);
                 running = Some(outcome);
             }
@@ -87,7 +86,7 @@ impl Worker {
             let Some(assignment) = assignment else { continue };
             let mut job = Box::pin(self.run(assignment));
             outcome = loop {
-                if let Ok(outcome) = timeout(REPORT_INTERVAL, &mut job).await {
+                if let Ok(outcome) = timeout(HEARTBEAT, &mut job).await {
                     break outcome;
                 }
                 let report = JobReport { is_running: true, outcome: None };

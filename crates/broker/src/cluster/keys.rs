@@ -4,6 +4,7 @@
 use super::monitor::Monitor;
 use crate::peers::keyring::Keyring;
 use crate::security::crypto::KeyId;
+use crate::timing::KEY_ABANDONED_AFTER;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
@@ -15,8 +16,6 @@ use tokio::time::{Instant, sleep};
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a deleted key can remain trusted.
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
-/// Every running node connects to the leader each second, so a key that it has not seen for this long has no owner.
-const ABANDONED_AFTER: Duration = Duration::from_secs(60);
 
 /// Runs until it is dropped.
 pub(super) async fn keep_current(monitor: &Monitor) -> Infallible {
@@ -26,8 +25,8 @@ pub(super) async fn keep_current(monitor: &Monitor) -> Infallible {
     let role_begun = Instant::now();
     loop {
         // A deposed leader hears from no node, and would take all keys for abandoned.
-        if is_leader && role_begun.elapsed() >= ABANDONED_AFTER && monitor.reader.holds_lease() {
-            remove(monitor, keyring.unused_for(ABANDONED_AFTER)).await;
+        if is_leader && role_begun.elapsed() >= KEY_ABANDONED_AFTER && monitor.reader.holds_lease() {
+            remove(monitor, keyring.unused_for(KEY_ABANDONED_AFTER)).await;
         }
         nodes.mark_unchanged();
         let begun = Instant::now();

@@ -6,6 +6,7 @@ use crate::host::Host;
 use crate::host::served_partitions::WantedPartitions;
 use crate::observe::node_health::{NodeHealth, NodeState, NodeStatus};
 use crate::peers::network::ClusterKey;
+use crate::timing::BUCKET_PROBE_INTERVAL;
 use ottla_store::{LogReader, Noticeboard};
 use ottla_sync::Mutex;
 use ottla_types::record::NodeAddress;
@@ -17,8 +18,6 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 const TICK: Duration = Duration::from_millis(250);
-/// The pause between reads that probe whether the bucket is available.
-const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The health state that a node's tasks share for the duration of one role.
 #[derive(Debug)]
@@ -122,7 +121,7 @@ impl Monitor {
     async fn probe_bucket(&self) -> Infallible {
         let mut has_failed = false;
         loop {
-            sleep(PROBE_INTERVAL).await;
+            sleep(BUCKET_PROBE_INTERVAL).await;
             // Otherwise the progress of the log shows whether the bucket works.
             let bypasses_bucket = self.has_wal() || self.wanted().is_some();
             if !(bypasses_bucket || has_failed) {

@@ -8,16 +8,14 @@ use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest, in_time};
 use crate::peers::service::PrivateService;
 use crate::peers::uploads::Uploads;
+use crate::timing::HEARTBEAT;
 use ottla_core::nodes::{CloseObjects, ReserveObjects};
 use ottla_types::record::NodeAddress;
 use std::convert::Infallible;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
-
-const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// In a request, the numbers that the replica still needs. In a response, new numbers, or none.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
@@ -81,7 +79,7 @@ pub(super) async fn keep_own_numbers(host: Host, uploads: Arc<Uploads>, mut stop
             {
                 uploads.set_block(block);
             }
-            tokio::time::sleep(REPORT_INTERVAL).await;
+            tokio::time::sleep(HEARTBEAT).await;
         }
     };
     tokio::select! {
@@ -111,6 +109,6 @@ pub(super) async fn keep_numbers(route: &LeaderRoute, leader: &NodeAddress) -> i
         if start < end {
             block.0.set_block(start..end);
         }
-        tokio::time::sleep(REPORT_INTERVAL).await;
+        tokio::time::sleep(HEARTBEAT).await;
     }
 }

@@ -18,6 +18,7 @@ use crate::peers::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::news::NewsReader;
 use crate::peers::requests::{self, in_time};
+use crate::timing::{EAGER_TIME, HEARTBEAT};
 use ottla_core::nodes::{BASE_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
 use ottla_types::record::{NodeAddress, SharedSettings};
@@ -29,11 +30,6 @@ use std::io;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
-
-/// How long the leader holds a request for news. Each request is also a heartbeat.
-const NEWS_WAIT: Duration = Duration::from_secs(1);
-/// A node that has had no session for this long tries less often.
-const EAGER_TIME: Duration = Duration::from_secs(4);
 
 /// The node's id once it has joined, or the reason why it can never join.
 pub(super) type Admission = Option<Result<i32, String>>;
@@ -119,7 +115,7 @@ impl Session<'_> {
         tracing::info!(id, "joined the cluster as a replica");
         let follow = async {
             loop {
-                follow_once(replica, monitor, &mut news, NEWS_WAIT).await?;
+                follow_once(replica, monitor, &mut news, HEARTBEAT).await?;
                 monitor.observe(Event::SessionAlive);
             }
         };

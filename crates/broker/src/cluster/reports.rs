@@ -8,17 +8,14 @@ use crate::observe::node_health::NodeState;
 use crate::peers::network::{PeerListener, PeerStream};
 use crate::peers::requests::{self, LiveNodes, PeerRequest, in_time};
 use crate::peers::service::{PrivateService, Service};
+use crate::timing::{HEARTBEAT, REPORT_TIMEOUT};
 use ottla_types::record::NodeAddress;
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-const INTERVAL: Duration = Duration::from_secs(1);
-/// A report that takes longer is abandoned and retried, so that the end of a network partition is noticed quickly.
-const TIMEOUT: Duration = Duration::from_secs(3);
 /// For how many intervals a new leader tries to reach its predecessor.
 const ANNOUNCEMENTS: usize = 20;
 /// The connections that a replica serves at once.
@@ -103,7 +100,7 @@ pub(super) async fn exchange(monitor: &Monitor, address: &NodeAddress) -> io::Re
         let other: ReportMessage = requests::call_private(&mut stream, PrivateService::Health, &own).await?;
         Ok(other.into())
     };
-    timeout(TIMEOUT, exchange).await?
+    timeout(REPORT_TIMEOUT, exchange).await?
 }
 
 /// The other side of [`exchange`].
@@ -141,7 +138,7 @@ pub(super) async fn report_to_leader(monitor: &Monitor, nodes: &LiveNodes) -> In
                 Err(error) => failed(&error),
             });
         }
-        sleep(INTERVAL).await;
+        sleep(HEARTBEAT).await;
     }
 }
 
@@ -149,7 +146,7 @@ pub(super) async fn report_to_leader(monitor: &Monitor, nodes: &LiveNodes) -> In
 pub(super) async fn announce_takeover(monitor: &Monitor, predecessor: &NodeAddress) {
     for _ in 0..ANNOUNCEMENTS {
         match exchange(monitor, predecessor).await {
-            Err(error) if error.kind() != io::ErrorKind::ConnectionRefused => sleep(INTERVAL).await,
+            Err(error) if error.kind() != io::ErrorKind::ConnectionRefused => sleep(HEARTBEAT).await,
             _ => return,
         }
     }
@@ -162,7 +159,7 @@ pub(super) async fn accept_reports(monitor: Arc<Monitor>, mut listener: PeerList
     loop {
         let Ok(socket) = listener.accept().await else {
             // The process may have no file descriptor left.
-            sleep(INTERVAL).await;
+            sleep(HEARTBEAT).await;
             continue;
         };
         while connections.try_join_next().is_some() {}

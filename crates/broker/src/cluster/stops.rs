@@ -8,6 +8,7 @@ use crate::peers::forwarding::LeaderRoute;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest, call_private, in_time};
 use crate::peers::service::PrivateService;
+use crate::timing::{ANNOUNCEMENT_WAIT, STOP_STEP_TIMEOUT};
 use ottla_sync::Mutex;
 use ottla_types::record::NodeAddress;
 use std::collections::BTreeMap;
@@ -16,11 +17,6 @@ use std::io;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::timeout;
-
-/// How long the leader holds a request if nothing changes. It must be less than [`requests::PEER_TIMEOUT`].
-const POLL_WAIT: Duration = Duration::from_secs(3);
-/// How long a slow or silent node may delay each step of a stop.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct StopsRequest {
@@ -74,8 +70,7 @@ impl StopAnnouncer {
     async fn announce(&self) {
         self.update(|state| state.number += 1);
         let number = Some(self.state.lock().number);
-        self.wait_until(CONFIRMATION_TIMEOUT, |state| state.confirmed.values().all(|one| *one >= number))
-            .await;
+        self.wait_until(STOP_STEP_TIMEOUT, |state| state.confirmed.values().all(|one| *one >= number)).await;
     }
 
     pub(super) async fn serve(
@@ -103,7 +98,7 @@ impl StopAnnouncer {
                 self.announce_stop(host, id).await;
             } else {
                 self.update(|state| _ = state.confirmed.insert(connection, confirmed));
-                self.wait_until(POLL_WAIT, |state| Some(state.number) != confirmed).await;
+                self.wait_until(ANNOUNCEMENT_WAIT, |state| Some(state.number) != confirmed).await;
             }
             request.respond_private(&mut stream, &self.current(host)).await?;
             request = in_time(PeerRequest::read(&mut stream)).await?;
@@ -160,7 +155,7 @@ pub(super) async fn report_stop(host: &Host, route: &LeaderRoute, id: i32) -> io
         let request = StopsRequest { stopping: Some(id), ..StopsRequest::default() };
         call_private(&mut stream, PrivateService::Stops, &request).await
     };
-    let announcement: Announcement = timeout(CONFIRMATION_TIMEOUT * 3 / 2, call).await??;
+    let announcement: Announcement = timeout(STOP_STEP_TIMEOUT * 3 / 2, call).await??;
     host.settings().shares.set_stopping(&announcement.stopping);
     Ok(())
 }

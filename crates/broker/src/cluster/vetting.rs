@@ -7,17 +7,15 @@ use crate::peers::keyring::OtherBucket;
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
 use crate::peers::service::PrivateService;
+use crate::timing::VETTING_TIMEOUT;
 use bytes::Bytes;
 use ottla_core::config::Settings;
 use ottla_store::NoticeId;
 use ottla_types::record::NodeAddress;
 use std::collections::BTreeMap;
 use std::io;
-use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long the leader looks for the notice. A leader that loses the bucket must still admit a possible successor.
-const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// The content of the notice. It decodes as a notice about epoch 0, which has no leader.
 const PROOF: Bytes = Bytes::from_static(&[8, 0]);
 
@@ -110,7 +108,7 @@ pub(super) async fn respond(
 ) -> io::Result<()> {
     let VettingRequest { position, nonce } = request.decode_private()?;
     let notice =
-        timeout(READ_TIMEOUT, monitor.ask_bucket(move |board| board.read(NoticeId { position, nonce })))
+        timeout(VETTING_TIMEOUT, monitor.ask_bucket(move |board| board.read(NoticeId { position, nonce })))
             .await;
     let settings = monitor.host.peek(|shard, _, _| {
         let given = shard.catalog().given_settings();

@@ -8,6 +8,7 @@
 //! Several clients stop fetching a partition that is redirected to a node which their metadata lacks. Coming back is
 //! no sign of failure by itself, because kafka-python 3 does so after every Fetch from the other node.
 
+use crate::timing::DRAIN_INTERVAL;
 use ottla_types::TopicPartition;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,8 +25,6 @@ const PATIENCE: Duration = Duration::from_secs(3);
 const MAX_ATTEMPTS: u32 = 16;
 /// How long it is served before the next attempt, and how long a redirect is remembered.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
-/// A node that is about to stop serves a consumer for this long after each attempt to send it away.
-const DRAIN_INTERVAL: Duration = Duration::from_millis(700);
 
 /// What a node that is about to stop does with a Fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -20,6 +20,7 @@ use crate::host::Host;
 use crate::net::{LEADER_LOST, Reply, ResponseBudget};
 use crate::observe::log_limit::LogLimit;
 use crate::security::login::SaslMechanism;
+use crate::timing::FORWARDING_TIMEOUT;
 use bytes::Bytes;
 use ottla_sync::Mutex;
 use ottla_types::record::NodeAddress;
@@ -35,10 +36,6 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-/// How long a request of the registry waits for a leader. A takeover takes about 3 s.
-pub(crate) const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a Kafka request waits for a leader. By then, a replica without a leader has usually yielded.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(25);
 /// Bounds the retries of a request that makes the leader itself close the connection.
 const MAX_ATTEMPTS: u8 = 3;
 /// The pause between two attempts to reach the leader.
@@ -281,7 +278,7 @@ async fn run(
     }
 }
 
-/// Tries until a leader has accepted or refused the client, or for [`CONNECT_TIMEOUT`].
+/// Tries until a leader has accepted or refused the client, or for [`FORWARDING_TIMEOUT`].
 async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(NodeAddress, PeerStream)> {
     let mut error = io::Error::from(io::ErrorKind::TimedOut);
     let attempts = async {
@@ -298,7 +295,7 @@ async fn connect(route: &LeaderRoute, client: &ForwardedClient) -> io::Result<(N
             tokio::time::sleep(RECONNECT_PAUSE).await;
         }
     };
-    if let Ok(Some(connected)) = tokio::time::timeout(CONNECT_TIMEOUT, attempts).await {
+    if let Ok(Some(connected)) = tokio::time::timeout(FORWARDING_TIMEOUT, attempts).await {
         return Ok(connected);
     }
     if let Some(suppressed) = route.warnings.admit(Instant::now()) {

@@ -2,6 +2,7 @@
 
 use super::network::{ClusterKey, PeerStream};
 use super::service::{PrivateService, Service};
+use crate::timing::PEER_TIMEOUT;
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::frame::{self, Frame, RequestHeader};
@@ -13,8 +14,6 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Notify, watch};
 
-/// The longest time for a handshake, or between two requests of a session. After it, the other node counts as lost.
-pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bytes of the length prefix of a frame.
 const PREFIX: usize = 4;
 /// The largest frame, in bytes. The largest real ones are jobs, with some tens of bytes for each batch of the tail.

@@ -4,14 +4,13 @@
 //! begun simply waits for the next leader. No guarantee depends on the hold.
 
 use super::requests::{LiveNodes, leader_address};
+use crate::timing::MAX_HOLD;
 use ottla_sync::Mutex;
 use ottla_types::record::NodeAddress;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// A hold ends after this long even if no other node leads yet.
-const MAX_HOLD: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(Debug, Default)]

@@ -4,10 +4,11 @@
 use super::Registry;
 use super::messages::{Change, ChangeRequest, ChangeResponse};
 use super::terms::{RegistryCode, RegistryError};
-use crate::peers::forwarding::{LEADER_TIMEOUT, LeaderRoute, RECONNECT_PAUSE};
+use crate::peers::forwarding::{LeaderRoute, RECONNECT_PAUSE};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::{self, PeerRequest};
 use crate::peers::service::PrivateService;
+use crate::timing::LEADER_TIMEOUT;
 use std::io;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;

@@ -3,7 +3,7 @@
 use super::Registry;
 use super::terms::{RegistryCode, RegistryError};
 use crate::host::HostError;
-use crate::peers::forwarding::LEADER_TIMEOUT;
+use crate::timing::LEADER_TIMEOUT;
 use ottla_core::Shard;
 use ottla_core::registry::{Piece, Schemas};
 use std::sync::Arc;

@@ -4,7 +4,8 @@ use super::Leader;
 use crate::api::LEVEL_FEATURE;
 use crate::cluster::settings;
 use crate::peers::network::PeerStream;
-use crate::peers::requests::{PEER_TIMEOUT, PeerRequest, in_time};
+use crate::peers::requests::{PeerRequest, in_time};
+use crate::timing::{PEER_TIMEOUT, REJOIN_TIMEOUT};
 use ottla_core::nodes::{DeclareSettings, FIRST_LEVEL, RegisterNode, UnregisterNode};
 use ottla_types::record::{NodeAddress, SharedSettings};
 use ottla_wire::ErrorCode;
@@ -15,9 +16,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::time::sleep;
-
-/// How long the replicas of the previous leader remain live without a session.
-const REJOIN_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Leader {
     pub(super) async fn expire_absent_replicas(self: Arc<Self>) {

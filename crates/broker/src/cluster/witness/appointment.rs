@@ -7,6 +7,7 @@ use crate::context::Context;
 use crate::host::{Host, Shipment};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::PeerRequest;
+use crate::timing::{CANDIDATE_WAIT, SLOW_CONFIRMATION, WITNESS_PROBE_INTERVAL, WITNESS_TIMEOUT};
 use ottla_core::transactions::WitnessCommand;
 use ottla_types::record::{NodeAddress, Witness};
 use std::convert::Infallible;
@@ -17,14 +18,6 @@ use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep, timeout};
 
-/// How long the leader holds the request of a replica that is not its witness.
-const CANDIDATE_WAIT: Duration = Duration::from_secs(2);
-/// How often an idle witness must show that it is alive. Until it is replaced, a crash of the leader fails commits.
-const PROBE_INTERVAL: Duration = Duration::from_millis(500);
-/// A witness that is silent for this long is replaced. Replies do not wait that long, because the log releases them.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
-/// A confirmation is slow if it takes longer than this, and also longer than the write to the log.
-const SLOW_CONFIRMATION: Duration = Duration::from_millis(100);
 /// A witness is replaced after this many slow confirmations in a row.
 const MAX_SLOW_CONFIRMATIONS: usize = 8;
 
@@ -62,7 +55,7 @@ impl Link {
             self.request = PeerRequest::read(&mut self.stream).await?;
             Ok(self.request.decode_private::<Confirmation>()?.confirmed)
         };
-        timeout(CONFIRMATION_TIMEOUT, exchange).await?
+        timeout(WITNESS_TIMEOUT, exchange).await?
     }
 
     async fn probe(&mut self) -> io::Result<()> {
@@ -135,7 +128,7 @@ impl WitnessPost {
                         "it is not needed, or a replica in another zone is available",
                     ));
                 }
-                match timeout(PROBE_INTERVAL, &mut next).await {
+                match timeout(WITNESS_PROBE_INTERVAL, &mut next).await {
                     Ok(shipment) => break shipment.map_err(io::Error::other)?,
                     Err(_) => link.probe().await?,
                 }
