@@ -151,6 +151,11 @@ impl LogReader {
         Some(Noticeboard::new(self.core.slot_store()?.epoch.client.clone()))
     }
 
+    /// Whether this is the leader's reader of a log in a bucket, which other nodes may follow.
+    pub fn is_shared(&self) -> bool {
+        self.core.slot_store().is_some()
+    }
+
     /// The `len` bytes from `position` on, if they are in memory. Never blocks.
     pub fn recent(&self, position: LogPosition, len: usize) -> Option<Bytes> {
         self.core.recent.get(position.0, len)

@@ -38,7 +38,7 @@ impl Machine {
     /// Admits as many queued requests as there is room for. If flushing is stuck, the rest are rejected instead of
     /// waiting.
     pub(super) fn admit(&mut self, now: Millis) {
-        while !self.failed {
+        while !self.has_failed() {
             let tail = self.tail();
             let bound = self.rewriter.planner.tail_bound();
             let stuck = self.rewriter.planner.is_flush_stuck();
@@ -64,7 +64,7 @@ impl Machine {
 
     /// Continues rewriting.
     pub(super) fn rewrite(&mut self, now: Millis) {
-        if self.failed {
+        if self.has_failed() {
             return;
         }
         let _timer = StallTimer::start("state machine: planning or installing a job");
@@ -166,7 +166,7 @@ impl Machine {
             Pending::Produce(ticket, caller, mute, unproven),
             traced,
         );
-        if let Some(sequel) = sequel.filter(|_| !self.failed) {
+        if let Some(sequel) = sequel.filter(|_| !self.has_failed()) {
             self.handle(now, Message::Submit(sequel, None));
         }
     }

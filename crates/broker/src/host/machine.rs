@@ -127,7 +127,7 @@ pub(super) fn prepare(
         last_turn: Millis(0),
         catalog_end: LogPosition(0),
         log_start_end: LogPosition(0),
-        is_offline: options.log.is_offline,
+        phase: if options.log.is_offline { Phase::Offline } else { Phase::Serving },
         mailbox: mailbox.clone(),
         shard: OwnedShard::new(shard, log.reader()),
         deliveries: Deliveries::new(log.assembler()),
@@ -141,12 +141,10 @@ pub(super) fn prepare(
         lease_waiters: LeaseWaiters::default(),
         linger: Linger::default(),
         witness: WitnessFeed::default(),
-        awaits_witness: false,
         events: EventLog::default(),
         refused: false,
-        failed: false,
     };
-    if !machine.is_offline {
+    if machine.phase == Phase::Serving {
         machine.events.check_size_limits(&machine.shard, &machine.log);
     }
     machine.begin(now(), options.cluster_id);
@@ -172,6 +170,18 @@ fn most_waiting(shard: &Shard) -> u64 {
     io.queued_request_bytes.saturating_sub(io.max_request_bytes) as u64 / 12 * 11
 }
 
+/// What the machine may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// It runs a command's changes to a stopped log, and no timers. See [`Options::is_offline`].
+    Offline,
+    /// The log must get nothing until the witness of the previous leader has been recalled.
+    AwaitingWitness,
+    Serving,
+    /// Memory may hold records that the log does not, so no more replies may be sent.
+    Failed,
+}
+
 /// The shard, its log, and the callers that wait. One thread at a time runs it.
 pub(super) struct Machine {
     pub(super) shard: OwnedShard,
@@ -186,8 +196,7 @@ pub(super) struct Machine {
     pub(super) catalog_end: LogPosition,
     /// The end of the last record that has moved the start of a partition.
     log_start_end: LogPosition,
-    /// See [`Options::is_offline`].
-    pub(super) is_offline: bool,
+    pub(super) phase: Phase,
     pub(super) erasure: Erasure,
     ended: watch::Sender<Option<RoleEnd>>,
     effects: Effects,
@@ -200,8 +209,6 @@ pub(super) struct Machine {
     pub(super) deliveries: Deliveries,
     pub(super) linger: Linger,
     witness: WitnessFeed,
-    /// The log must get nothing until the witness of the previous leader has been recalled.
-    pub(super) awaits_witness: bool,
     events: EventLog,
     pub(super) history: HistoryTimer,
     pub(super) protections: ProtectionTimer,
@@ -220,17 +227,20 @@ pub(super) struct Machine {
     pub(super) settings: Arc<LiveSettings>,
     /// The log refused a record since the last look at the timers.
     pub(super) refused: bool,
-    pub(super) failed: bool,
 }
 
 impl Machine {
+    pub(super) fn has_failed(&self) -> bool {
+        self.phase == Phase::Failed
+    }
+
     /// Writes the cluster id as the first record of a new log. Replayed state is durable, so readers may see it
     /// immediately.
     fn begin(&mut self, now: Millis, cluster_id: String) {
         self.step(now, Input::Durable(self.durable));
-        let joins_cluster = !self.is_offline && self.rewriter.reader.noticeboard().is_some();
-        self.awaits_witness = joins_cluster && self.shard.transactions().witness_to_recall().is_some();
-        if self.awaits_witness {
+        let joins_cluster = self.phase == Phase::Serving && self.rewriter.reader.is_shared();
+        if joins_cluster && self.shard.transactions().witness_to_recall().is_some() {
+            self.phase = Phase::AwaitingWitness;
             return;
         }
         self.end_inherited_witness(now, None);
@@ -249,7 +259,7 @@ impl Machine {
         self.effects.append(record);
         self.carry_out();
         if self.shard.catalog().settings().history != window {
-            self.history = HistoryTimer::new(now, &self.shard, &self.log, self.is_offline);
+            self.history = HistoryTimer::new(now, &self.shard, &self.log, self.phase == Phase::Offline);
         }
     }
 
@@ -258,7 +268,7 @@ impl Machine {
         self.shard.withdraw();
         self.log.limit_retries();
         self.rewriter.stop();
-        if !self.failed {
+        if !self.has_failed() {
             self.step(self.last_turn, Input::Transactions(TransactionCommand::Witness(WitnessCommand::Stop)));
         }
         if let Err(failure) = self.log.flush() {
@@ -307,7 +317,7 @@ impl Machine {
             Message::LogFailed(why) => self.fail(why),
             Message::Stop => return false,
         }
-        !self.failed
+        !self.has_failed()
     }
 
     fn read(&mut self, now: Millis, scope: ReadScope, look: ReadShard, traced: TraceNotes) {
@@ -379,7 +389,7 @@ impl Machine {
         let mut needs_write = false;
         for effect in effects.drain() {
             match effect {
-                _ if self.failed => break,
+                _ if self.has_failed() => break,
                 Effect::Append(record) if !refused => {
                     refused = !self.append(&record);
                     needs_write = true;
@@ -399,7 +409,7 @@ impl Machine {
         if needs_write {
             self.linger.note_urgency();
         }
-        if refused && !self.failed {
+        if refused && !self.has_failed() {
             self.refused = true;
             for ticket in self.shard.refused() {
                 self.refuse_caller(ticket);
@@ -507,9 +517,8 @@ impl Machine {
         self.release();
     }
 
-    /// The log failed: memory may hold records that the disk does not, so no more replies may be sent.
     fn fail(&mut self, why: String) {
-        if std::mem::replace(&mut self.failed, true) {
+        if std::mem::replace(&mut self.phase, Phase::Failed) == Phase::Failed {
             return;
         }
         self.held.clear();

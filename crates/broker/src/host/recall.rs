@@ -1,6 +1,6 @@
 //! A new leader appends the records that only the witness of its predecessor holds, before it decides anything (T-308).
 
-use super::machine::Machine;
+use super::machine::{Machine, Phase};
 use ottla_core::Input;
 use ottla_core::transactions::{TransactionCommand, WitnessCommand};
 use ottla_types::Millis;
@@ -13,7 +13,9 @@ impl Machine {
         let is_complete = records.is_some_and(|records| self.append_recalled(&records));
         let command = if is_complete { WitnessCommand::Recovered } else { WitnessCommand::Lost };
         self.step(now, Input::Transactions(TransactionCommand::Witness(command)));
-        self.awaits_witness = false;
+        if self.phase == Phase::AwaitingWitness {
+            self.phase = Phase::Serving;
+        }
     }
 
     /// Returns false if the log has refused a record. It then has a prefix of them, as after a crash.

@@ -1,7 +1,7 @@
 //! A turn of the state machine: which messages it takes, when it ends, and when the next one is due.
 
 use super::Message;
-use super::machine::Machine;
+use super::machine::{Machine, Phase};
 use super::tail::tail_growth;
 use crate::observe::reached_limits::Limit;
 use ottla_core::Input;
@@ -41,7 +41,9 @@ impl Machine {
         self.waits_for_log = false;
         for _ in 0..MESSAGES_PER_TURN {
             let message = self.inbox.next();
-            let resumed = self.deferred.pop_if(|bytes| !self.awaits_witness && self.log.is_ready(bytes));
+            let resumed = self
+                .deferred
+                .pop_if(|bytes| self.phase != Phase::AwaitingWitness && self.log.is_ready(bytes));
             if message.is_none() && resumed.is_none() {
                 break;
             }
@@ -55,16 +57,21 @@ impl Machine {
                 break;
             }
         }
-        if self.awaits_witness {
-            return !self.failed;
+        if matches!(self.phase, Phase::Serving | Phase::Offline) {
+            self.do_due_work(now);
         }
+        !self.has_failed()
+    }
+
+    fn do_due_work(&mut self, now: Millis) {
+        let is_serving = self.phase == Phase::Serving;
         self.serve_witness();
         if !self.deferred.is_empty() {
             self.continue_with_deferred();
         }
         if !self.log.has_reserved(0) {
             self.waits_for_log = true;
-        } else if !self.is_offline {
+        } else if is_serving {
             self.store_protections(now);
             self.run_timers(now);
             self.rewrite(now);
@@ -73,14 +80,13 @@ impl Machine {
             self.rewrite(now);
         }
         let _timer = StallTimer::start("state machine: beginning a snapshot");
-        if !self.is_offline {
+        if is_serving {
             self.housekeeping.size_reserve(&self.shard, &self.log);
         }
         self.housekeeping.consider(now, &self.shard, &self.log, &mut self.space);
-        if !self.failed {
+        if !self.has_failed() {
             self.shard.lend(now, self.catalog_end <= self.durable);
         }
-        !self.failed
     }
 
     fn run_timers(&mut self, now: Millis) {
@@ -103,7 +109,7 @@ impl Machine {
             Message::Produce(submission) => tail_growth(&submission.produce).bytes,
             _ => return self.handle(now, message),
         };
-        if self.deferred.is_empty() && !self.awaits_witness && self.log.is_ready(bytes) {
+        if self.deferred.is_empty() && self.phase != Phase::AwaitingWitness && self.log.is_ready(bytes) {
             return self.handle(now, message);
         }
         self.deferred.push(now, message, bytes);
@@ -120,12 +126,16 @@ impl Machine {
 
     /// When the next timer is due.
     pub(super) fn next_timer(&self) -> Option<Millis> {
-        if self.awaits_witness {
-            return None;
+        match self.phase {
+            Phase::Serving | Phase::Offline if self.waits_for_log => {
+                Some(self.last_turn.after(LOG_POLL_INTERVAL))
+            }
+            Phase::Serving => self.earliest_deadline(),
+            Phase::Offline | Phase::AwaitingWitness | Phase::Failed => None,
         }
-        if self.waits_for_log {
-            return Some(self.last_turn.after(LOG_POLL_INTERVAL));
-        }
+    }
+
+    fn earliest_deadline(&self) -> Option<Millis> {
         let deadlines = [
             self.shard.deadline(),
             Some(self.rewriter.planner.deadline()),
@@ -135,7 +145,7 @@ impl Machine {
             self.protections.deadline(),
             self.housekeeping.deadline(),
         ];
-        deadlines.into_iter().flatten().min().filter(|_| !self.is_offline)
+        deadlines.into_iter().flatten().min()
     }
 
     /// How long the host may sleep if no command arrives.
