@@ -80,6 +80,18 @@ pub(crate) enum Overlap {
     Commits,
 }
 
+/// A write counts as in flight until this is dropped. The default counts nothing.
+#[derive(Debug, Default)]
+pub(crate) struct WriteInFlight {
+    _counted: Option<tokio::sync::watch::Receiver<()>>,
+}
+
+impl WriteInFlight {
+    pub(crate) fn new(counted: tokio::sync::watch::Receiver<()>) -> WriteInFlight {
+        WriteInFlight { _counted: Some(counted) }
+    }
+}
+
 /// A change in the number of connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConnectionEvent {
@@ -121,9 +133,10 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         false
     }
 
-    /// Whether this request must not begin yet, because a takeover is about to interrupt it.
-    fn is_held(&self, _frame: &[u8]) -> bool {
-        false
+    /// None if this request must not begin yet, because a takeover is about to interrupt it. Otherwise the handover
+    /// waits for the result, which the connection keeps until the request has begun.
+    fn admit_request(&self, _frame: &[u8]) -> Option<WriteInFlight> {
+        Some(WriteInFlight::default())
     }
 
     /// The sizes of frames that a new connection may receive.

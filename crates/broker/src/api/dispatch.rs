@@ -16,6 +16,7 @@ use super::common::illegal_sasl_state;
 use super::{APIS, Api, Order, Repeat, api_versions, sasl_authenticate};
 use crate::context::{Context, Role};
 use crate::limits::FrameBounds;
+use crate::net::WriteInFlight;
 use crate::net::{BeginError, ConnectionEvent, ConnectionInfo, Overlap, Reply, ReplyFuture, RequestHandler};
 use crate::observe::trace::{Arrival, Recording};
 use crate::peers::forwarding::ForwardedClient;
@@ -186,10 +187,13 @@ impl RequestHandler for Dispatch {
             && !listed.session.login().is_some_and(|login| login.expects_raw_token())
     }
 
-    fn is_held(&self, frame: &[u8]) -> bool {
-        self.context.role.leader_route().is_some_and(|route| {
-            !row(frame).is_some_and(ApiRow::survives_takeover) && route.hold.is_active(&route.nodes)
-        })
+    fn admit_request(&self, frame: &[u8]) -> Option<WriteInFlight> {
+        match self.context.role.leader_route() {
+            Some(route) if !row(frame).is_some_and(ApiRow::survives_takeover) => {
+                route.hold.admit(&route.nodes)
+            }
+            _ => Some(WriteInFlight::default()),
+        }
     }
 
     fn frame_bounds(&self) -> FrameBounds {

@@ -222,7 +222,8 @@ where
     async fn begin_requests(&mut self) -> Result<(), CloseReason> {
         while let Some(next) = self.queue.front().filter(|next| !self.stopping && self.may_begin(&next.bytes))
         {
-            if self.handler.is_held(&next.bytes) && !matches!(self.read_state, ReadState::Ended) {
+            let admission = self.handler.admit_request(&next.bytes);
+            if admission.is_none() && !matches!(self.read_state, ReadState::Ended) {
                 self.mute(HOLD_INTERVAL);
                 break;
             }

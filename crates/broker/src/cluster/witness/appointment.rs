@@ -13,9 +13,7 @@ use ottla_types::record::{NodeAddress, Witness};
 use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
-use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::{Mutex, MutexGuard, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 /// A witness is replaced after this many slow confirmations in a row.
@@ -25,8 +23,8 @@ const MAX_SLOW_CONFIRMATIONS: usize = 8;
 #[derive(Debug, Default)]
 pub(in crate::cluster) struct WitnessPost {
     holder: Mutex<()>,
-    /// Each waiting candidate in another zone has a clone.
-    preferred_candidates: Arc<()>,
+    /// Each waiting candidate in another zone has a receiver.
+    preferred_candidates: watch::Sender<()>,
 }
 
 /// A replica's connection, and its last request, which the leader has not answered yet.
@@ -89,7 +87,7 @@ impl WitnessPost {
 
     /// Whether a replica should be, or remain, the witness.
     fn is_wanted(&self, host: &Host, is_preferred: bool) -> bool {
-        let is_best = is_preferred || Arc::strong_count(&self.preferred_candidates) == 1;
+        let is_best = is_preferred || self.preferred_candidates.is_closed();
         is_best && host.settings().early_acks.has_pattern()
     }
 
@@ -99,7 +97,7 @@ impl WitnessPost {
         link: &mut Link,
         is_preferred: bool,
     ) -> io::Result<MutexGuard<'_, ()>> {
-        let _candidacy = is_preferred.then(|| Arc::clone(&self.preferred_candidates));
+        let _candidacy = is_preferred.then(|| self.preferred_candidates.subscribe());
         loop {
             if !self.is_wanted(host, is_preferred) {
                 sleep(CANDIDATE_WAIT).await;
