@@ -148,7 +148,7 @@ impl Membership {
                 }
             }
         }
-        host.settings().shares.excluded().contains(&self.node_id)
+        host.cluster().shares.excluded().contains(&self.node_id)
     }
 
     /// On the leader: waits until the replicas hold back their clients' writes.
@@ -169,7 +169,7 @@ impl Entrant {
     async fn join_as_leader(self) -> io::Result<Membership> {
         let Entrant { monitor, socket, registration, settings, shared, health, mut endless_tasks } = self;
         let Monitor { host, reader, address, .. } = &*monitor;
-        let predecessor = leader_address(&host.settings().nodes().borrow()).filter(|other| other != address);
+        let predecessor = leader_address(&host.cluster().nodes().borrow()).filter(|other| other != address);
         if let Some(predecessor) = predecessor {
             let monitor = Arc::clone(&monitor);
             endless_tasks.spawn(async move { reports::announce_takeover(&monitor, &predecessor).await });
@@ -179,7 +179,7 @@ impl Entrant {
         if let Some((_, address)) = registration.listeners.first() {
             host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
         }
-        let (level, has_served) = (host.settings().level(), !host.settings().nodes().borrow().is_empty());
+        let (level, has_served) = (host.cluster().level(), !host.cluster().nodes().borrow().is_empty());
         let node_id = host.submit(registration).await.map_err(io::Error::other)?;
         let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
         if has_served && level < BASE_LEVEL {
@@ -188,7 +188,7 @@ impl Entrant {
                  early acknowledgements, outboxes and the retention time of OffsetCommit requests now take effect"
             );
         }
-        if host.settings().level() < NODE_KEYS_LEVEL {
+        if host.cluster().level() < NODE_KEYS_LEVEL {
             tracing::warn!(
                 "any process that can read the bucket can act as a node until you upgrade all nodes and run \
                  `ottla cluster level {NODE_KEYS_LEVEL}`"
@@ -223,7 +223,7 @@ impl Entrant {
         let Monitor { host, reader, key, .. } = &*monitor;
         let replica = Arc::clone(host.replica().ok_or(io::ErrorKind::Unsupported)?);
         let uploads = new_uploads(host, reader, &settings).ok_or(io::ErrorKind::Unsupported)?;
-        let (nodes, notifier) = LiveNodes::new(host.settings().nodes());
+        let (nodes, notifier) = LiveNodes::new(host.cluster().nodes());
         endless_tasks.spawn(notifier);
         let route = Arc::new(LeaderRoute::new(host.clone(), key.clone(), nodes, uploads));
         let role = Role::Replica(Arc::clone(&route));

@@ -7,6 +7,7 @@
 
 mod admission;
 mod clock;
+mod cluster_view;
 mod deferred;
 mod deliveries;
 pub(crate) mod doctor;
@@ -24,6 +25,7 @@ mod lease_waiters;
 mod linger;
 mod live_access;
 mod live_settings;
+mod live_state;
 mod live_tokens;
 mod lock;
 mod machine;
@@ -56,8 +58,10 @@ mod waiting;
 mod watch;
 mod witness_feed;
 
+use cluster_view::ClusterView;
 pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
+use live_state::LiveState;
 pub(crate) use replica::Replica;
 pub(crate) use rewrite::{Delegation, JobAssignment, JobOutcome, Workers, run_for_leader};
 pub(crate) use space::is_disk_full;
@@ -201,7 +205,7 @@ enum Backend {
 pub struct Host {
     backend: Backend,
     metrics: Arc<Metrics>,
-    settings: Arc<LiveSettings>,
+    live: Arc<LiveState>,
     traced: TraceNotes,
 }
 
@@ -442,12 +446,22 @@ impl Host {
 
     /// The settings that can be read without a command.
     pub(crate) fn settings(&self) -> &LiveSettings {
-        &self.settings
+        &self.live.settings
+    }
+
+    /// The nodes that can be read without a command.
+    pub(crate) fn cluster(&self) -> &ClusterView {
+        &self.live.cluster
+    }
+
+    /// The doctor, the time and the signals for background tasks.
+    pub(crate) fn live(&self) -> &LiveState {
+        &self.live
     }
 
     /// The numbers of threads, by the settings that were in force when the host started.
     pub fn threads(&self) -> ThreadPlan {
-        self.settings.threads
+        self.live.settings.threads
     }
 
     /// The metrics collected since startup.

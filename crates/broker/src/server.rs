@@ -168,7 +168,7 @@ impl Server {
             return;
         }
         tracing::info!("sending clients to the other nodes");
-        host.settings().begin_draining();
+        host.cluster().begin_draining();
         // A host that is gone has no readers.
         let _ = host.peek(|_, _, watchers| watchers.wake_all()).await;
         let end = Instant::now() + DRAIN_TIME;

@@ -48,7 +48,7 @@ pub(crate) async fn answer(
             }
             let mut response = served(version);
             if ctx.role.is_in_cluster() {
-                add_level(&mut response, ctx.host.settings().level());
+                add_level(&mut response, ctx.host.cluster().level());
             }
             if !ctx.telemetry().has_subscriptions() {
                 response.api_keys.retain(|api| !TELEMETRY.contains(&ApiKey(api.api_key)));

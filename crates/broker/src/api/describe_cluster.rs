@@ -42,7 +42,7 @@ fn cluster(ctx: &Context, session: &Session, request: &DescribeClusterRequest) -
         rack,
         ..Default::default()
     };
-    let former_leaders = ctx.host.settings().former_leaders.within(FORMER_LEADER_TIME);
+    let former_leaders = ctx.host.cluster().former_leaders.within(FORMER_LEADER_TIME);
     let absent = brokers.absent(&former_leaders, session.listener_name()).into_iter();
     let fenced = absent
         .filter(|_| request.include_fenced_brokers)

@@ -52,11 +52,10 @@ pub(crate) async fn answer(
     let result = ctx.host.submit(end).await?;
     if result.is_ok() && !request.committed {
         // The observer has already seen the abort in the log, but the log does not record its cause.
-        let settings = ctx.host.settings();
-        settings.observe(|observer| {
-            observer.ended(settings.now().0, &request.transactional_id, Ending::Abort, &|_, _| {
-                InputPosition::Behind
-            });
+        let live = ctx.host.live();
+        live.observe(|observer| {
+            observer
+                .ended(live.now().0, &request.transactional_id, Ending::Abort, &|_, _| InputPosition::Behind);
         });
     }
     Ok(match result {
@@ -94,7 +93,7 @@ fn report_refused_commit(ctx: &Context, session: &Session, transactional_id: &st
         );
     }
     let refused = diagnosis::request(ctx, session, transactional_id, producer);
-    ctx.host.settings().observe(|observer| observer.lost_steps(&refused));
+    ctx.host.live().observe(|observer| observer.lost_steps(&refused));
 }
 
 fn code(error: EndError, version: i16, session: &Session) -> ErrorCode {

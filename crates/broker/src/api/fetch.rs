@@ -68,7 +68,7 @@ async fn respond(
     };
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     client.warn_before_stop();
-    let may_send_away = ctx.host.settings().is_draining() || zones::is_elsewhere(ctx, &request.rack_id);
+    let may_send_away = ctx.host.cluster().is_draining() || zones::is_elsewhere(ctx, &request.rack_id);
     let rack = (may_send_away && !is_follower).then(|| request.rack_id.clone());
     let cap_bytes = bounds.max_bytes.min(ctx.response_budget.most());
     let is_capped = cap_bytes < u64::try_from(request.max_bytes).unwrap_or(0);
@@ -123,7 +123,7 @@ async fn respond(
 fn reports_takeover(ctx: &Context, client: &Session, version: i16) -> bool {
     version == KAFKAJS_FETCH_VERSION
         && client.needs(Workaround::FailFetchAfterTakeover)
-        && (ctx.host.settings().former_leaders.last_takeover())
+        && (ctx.host.cluster().former_leaders.last_takeover())
             .is_some_and(|time| time.elapsed() < TAKEOVER_NOTICE_TIME && client.report_takeover(time))
 }
 
@@ -239,7 +239,7 @@ impl FetchAccess<'_> {
         bounds: ReadBounds,
         max_wait: Duration,
     ) -> Result<(Vec<PartitionData>, ResponseCharge), AnswerError> {
-        let routings = if self.ctx.host.settings().is_draining() {
+        let routings = if self.ctx.host.cluster().is_draining() {
             draining::route(self.ctx, self.session, rack, reads).await?
         } else {
             zones::route(self.ctx, self.session, rack, reads).await?

@@ -91,17 +91,17 @@ fn report(
     version: i16,
 ) {
     let Some(transactional_id) = &request.transactional_id else { return };
-    let settings = ctx.host.settings();
+    let live = ctx.host.live();
     let is_new = request.producer_id == ProducerId::NONE.0;
     match result {
         Ok((id, epoch)) if is_new => {
             let granted =
                 diagnosis::request(ctx, session, transactional_id, ProducerKey { id: id.0, epoch: epoch.0 });
-            settings.observe(|observer| observer.started(&granted, request.transaction_timeout_ms.into()));
+            live.observe(|observer| observer.started(&granted, request.transaction_timeout_ms.into()));
         }
         Ok(_) => {}
         Err(refusal) if refusal.error == InitError::Concurrent => {
-            settings.observe(|observer| observer.claimed(settings.now().0, transactional_id, is_new));
+            live.observe(|observer| observer.claimed(live.now().0, transactional_id, is_new));
         }
         Err(refusal) => {
             let previous = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };

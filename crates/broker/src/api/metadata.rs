@@ -137,12 +137,12 @@ fn named_brokers(
 
 /// The nodes that the sender of this request may remember as its coordinator.
 fn former_coordinators(ctx: &Context, request: &MetadataRequest) -> Vec<Node> {
-    let settings = ctx.host.settings();
+    let cluster = ctx.host.cluster();
     if request.topics.as_ref().is_none_or(Vec::is_empty) {
-        return settings.former_leaders.within(FORMER_LEADER_TIME_WITHOUT_TOPICS);
+        return cluster.former_leaders.within(FORMER_LEADER_TIME_WITHOUT_TOPICS);
     }
-    let mut nodes = settings.former_leaders.within(FORMER_LEADER_TIME);
-    nodes.extend(settings.former_leaders.possibly_within(&settings.placed_nodes(), FORMER_LEADER_TIME));
+    let mut nodes = cluster.former_leaders.within(FORMER_LEADER_TIME);
+    nodes.extend(cluster.former_leaders.possibly_within(&cluster.placed_nodes(), FORMER_LEADER_TIME));
     nodes
 }
 

@@ -313,11 +313,12 @@ impl BatchChecks {
         request: &ProduceRequest,
     ) -> Result<(Vec<Slot>, Vec<ProduceBatch>), AnswerError> {
         let settings = ctx.host.settings();
+        let live = ctx.host.live();
         let mut schedule = CheckSchedule::new(ctx, self, &request.topic_data);
         let mut slots = Vec::new();
         let mut batches = Vec::new();
         let mut validator = None;
-        let now = settings.now();
+        let now = live.now();
         for topic in &request.topic_data {
             let at = self.topic_ref(topic);
             let rule = settings.batch_rule(&at);

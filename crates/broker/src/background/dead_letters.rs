@@ -68,7 +68,7 @@ pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
                 }
             }
         }
-        let more_are_due = ctx.host.settings().dead_letters_due.notified();
+        let more_are_due = ctx.host.live().dead_letters_due.notified();
         if count == 0 {
             more_are_due.await;
         } else if count == blocked.len() {
@@ -156,7 +156,7 @@ impl DeadLetters {
                 })
             })
             .collect();
-        let timestamp = ctx.host.settings().now().0;
+        let timestamp = ctx.host.live().now().0;
         let records = self.offsets.iter().zip(&headers).map(|((offset, _), headers)| {
             let reference = NewRecord { timestamp, key: None, value: None, headers };
             let copy = copies.get(offset).map(|[key, value]| NewRecord {

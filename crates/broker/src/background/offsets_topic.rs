@@ -56,7 +56,7 @@ pub(super) async fn run(ctx: &Context) -> Result<Infallible, Interruption> {
     };
     loop {
         let Some((id, partitions)) = find().await? else {
-            ctx.host.settings().offsets_topic_created.notified().await;
+            ctx.host.live().offsets_topic_created.notified().await;
             continue;
         };
         let mut copy =
@@ -146,7 +146,7 @@ impl TopicCopy {
         let replaced: BTreeSet<&Bytes> = new.iter().map(|(key, _)| key).collect();
         changes.retain(|(key, _)| !replaced.contains(key));
         changes.extend(new);
-        let timestamp = ctx.host.settings().now().0;
+        let timestamp = ctx.host.live().now().0;
         let appender = Appender::new(ctx, TopicPartition { topic: self.id, partition });
         let (fitting, mut refused): (Changes, Changes) =
             changes.into_iter().partition(|change| appender.fits(&record(change, timestamp)));

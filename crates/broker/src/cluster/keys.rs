@@ -21,7 +21,7 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) async fn keep_current(monitor: &Monitor) -> Infallible {
     let Some(keyring) = monitor.key.keyring() else { return pending().await };
     let is_leader = monitor.host.replica().is_none();
-    let mut nodes = monitor.host.settings().nodes();
+    let mut nodes = monitor.host.cluster().nodes();
     let role_begun = Instant::now();
     loop {
         // A deposed leader hears from no node, and would take all keys for abandoned.

@@ -144,7 +144,7 @@ impl Monitor {
                 sessions: self.sessions.load(Relaxed),
             },
         });
-        let nodes = self.host.settings().placed_nodes();
+        let nodes = self.host.cluster().placed_nodes();
         let live_nodes = nodes.iter().filter(|node| node.is_live).count();
         self.observe(Event::LeaderInMinority(nodes.len() > 2 * live_nodes));
         let Verdict { status, handicap, posts_notices } = self.health.lock().decide(self.start.elapsed());

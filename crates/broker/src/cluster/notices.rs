@@ -153,7 +153,7 @@ pub(super) async fn read_notices(monitor: &Monitor) -> Infallible {
         let oldest = positions.push(monitor.reader.durable().0);
         let previous = std::mem::replace(&mut sessions, monitor.sessions.load(Relaxed));
         intervals = if sessions < previous { 1 } else { intervals + 1 };
-        let may_be_outnumbered = monitor.host.settings().placed_nodes().len() > 2 * (1 + sessions);
+        let may_be_outnumbered = monitor.host.cluster().placed_nodes().len() > 2 * (1 + sessions);
         let period = match may_be_outnumbered {
             true if intervals < EAGER_INTERVALS => 1,
             true => SLOW_LISTING,

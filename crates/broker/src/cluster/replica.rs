@@ -96,7 +96,7 @@ impl Session<'_> {
         // lease.
         follow_once(replica, monitor, &mut indexes, Duration::from_millis(1)).await?;
         // A leader of this version raises the level before it accepts other nodes.
-        let level = worker.host.settings().level();
+        let level = worker.host.cluster().level();
         if level < BASE_LEVEL {
             let misfit = format!(
                 "the cluster is running at level {level}, and this version needs level {BASE_LEVEL}: run `ottla \

@@ -57,7 +57,7 @@ struct AnnouncerState {
 impl StopAnnouncer {
     /// Returns when no node sends clients to node `id` any more.
     pub(super) async fn announce_stop(&self, host: &Host, id: i32) {
-        host.settings().shares.add_stopping(id);
+        host.cluster().shares.add_stopping(id);
         self.announce().await;
     }
 
@@ -108,7 +108,7 @@ impl StopAnnouncer {
     fn current(&self, host: &Host) -> Announcement {
         // The number is read first, so that a replica never confirms more than it has been told.
         let AnnouncerState { number, is_handing_over, .. } = *self.state.lock();
-        Announcement { number, is_handing_over, stopping: host.settings().shares.stopping() }
+        Announcement { number, is_handing_over, stopping: host.cluster().shares.stopping() }
     }
 
     fn update(&self, change: impl FnOnce(&mut AnnouncerState)) {
@@ -137,7 +137,7 @@ pub(super) async fn follow(host: &Host, route: &LeaderRoute, leader: &NodeAddres
     let mut request = StopsRequest::default();
     loop {
         let announcement: Announcement = call_private(&mut stream, PrivateService::Stops, &request).await?;
-        host.settings().shares.set_stopping(&announcement.stopping);
+        host.cluster().shares.set_stopping(&announcement.stopping);
         if announcement.is_handing_over {
             route.hold.begin(leader).await;
         } else {
@@ -156,6 +156,6 @@ pub(super) async fn report_stop(host: &Host, route: &LeaderRoute, id: i32) -> io
         call_private(&mut stream, PrivateService::Stops, &request).await
     };
     let announcement: Announcement = timeout(STOP_STEP_TIMEOUT * 3 / 2, call).await??;
-    host.settings().shares.set_stopping(&announcement.stopping);
+    host.cluster().shares.set_stopping(&announcement.stopping);
     Ok(())
 }

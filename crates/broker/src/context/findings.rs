@@ -53,14 +53,15 @@ impl Context {
     /// The findings that this node has, without waiting. On the leader, they are those of the whole cluster.
     pub fn own_findings(&self) -> Vec<Finding> {
         let settings = self.host.settings();
-        settings.doctor.findings(settings.now(), settings.access(), Vec::new())
+        let live = self.host.live();
+        live.doctor.findings(live.now(), settings.access(), Vec::new())
     }
 
     /// On a replica, sends the findings to the leader in the background, unless that was just done.
     pub(crate) fn report_findings_to_leader(&self) {
-        let settings = self.host.settings();
+        let live = self.host.live();
         if let Some(route) = self.role.leader_route()
-            && settings.doctor.take_report_turn(settings.now())
+            && live.doctor.take_report_turn(live.now())
         {
             let host = self.host.clone();
             let route = Arc::clone(route);
@@ -72,7 +73,7 @@ impl Context {
 
 async fn diagnose(host: &Host, request: DiagnosisRequest) -> io::Result<Diagnosis> {
     let now = host.peek(|shard, now, _| shard.wall(now)).await.map_err(io::Error::other)?;
-    let doctor = &host.settings().doctor;
+    let doctor = &host.live().doctor;
     let access = host.settings().access();
     Ok(Diagnosis {
         findings: doctor.findings(now, access, request.findings),

@@ -78,7 +78,7 @@ impl Context {
 
     /// The live nodes of the cluster, by id; none for a broker on a disk or in memory.
     pub fn nodes(&self) -> Vec<Node> {
-        if self.role.is_in_cluster() { self.host.settings().nodes().borrow().clone() } else { Vec::new() }
+        if self.role.is_in_cluster() { self.host.cluster().nodes().borrow().clone() } else { Vec::new() }
     }
 
     /// The id of the replica that the log names as the witness of early acknowledgements.
@@ -90,7 +90,7 @@ impl Context {
     pub(crate) fn has_node(&self, id: i32) -> bool {
         id == self.node_id
             || self.role.is_in_cluster()
-                && self.host.settings().nodes().borrow().iter().any(|node| node.id == id)
+                && self.host.cluster().nodes().borrow().iter().any(|node| node.id == id)
     }
 
     /// Whether a replica assignment lists only live nodes, without duplicates.
@@ -108,8 +108,8 @@ impl Context {
     }
 
     fn cluster_brokers(&self, listener: &str, client_id: &str) -> Brokers {
-        let settings = self.host.settings();
-        Brokers::of(&settings.placed_nodes(), &settings.shares.excluded(), listener, client_id)
+        let cluster = self.host.cluster();
+        Brokers::of(&cluster.placed_nodes(), &cluster.shares.excluded(), listener, client_id)
     }
 
     /// The placement of partitions at the first listener.

@@ -51,7 +51,7 @@ impl Relays {
 impl Context {
     /// The outboxes that this node relays, by name. It checks no permissions.
     pub fn own_outboxes(&self) -> Vec<Status> {
-        let now = self.host.settings().now();
+        let now = self.host.live().now();
         let status = |relay: &RelayHandle| {
             let live = relay.live.lock();
             let lag_ms = live.behind_since.and_then(|since| u64::try_from(now.since(since).0).ok());

@@ -33,7 +33,7 @@ impl Context {
 
     /// The latest destructive changes since this node began to serve, newest first. Empty without a history.
     pub fn recent_changes(&self) -> Vec<ottla_types::record::ChangeNoted> {
-        self.host.settings().recent_changes.newest_first()
+        self.host.live().recent_changes.newest_first()
     }
 
     /// The metrics that clients push.

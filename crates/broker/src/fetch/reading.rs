@@ -160,7 +160,7 @@ impl RecordReader<'_> {
                     }
                 }
             };
-            if self.host.settings().is_draining() {
+            if self.host.cluster().is_draining() {
                 deadline = deadline.min(Instant::now() + DRAINING_WAIT);
             }
             wait(&watch, deadline).await;

@@ -57,10 +57,11 @@ pub fn start_on_bucket(
         if shard.is_some() {
             end.cause = RoleEnd::TookOver;
         }
-        let settings = Arc::clone(&end.replica.settings);
+        let live = Arc::clone(&end.replica.live);
         drop(end);
         let leader = shard.map(|shard| lead(follower, shard, options, skipped)).transpose()?;
-        Ok(leader.inspect(|leader| leader.host.settings().former_leaders.inherit(&settings.former_leaders)))
+        Ok(leader
+            .inspect(|leader| leader.host.cluster().former_leaders.inherit(&live.cluster.former_leaders)))
     })?;
     let recovered = RecoveryReport { end, ..RecoveryReport::default() };
     Ok(RunningHost { host, reader, ended, recovered, description, thread: HostThread(thread) })
@@ -125,8 +126,8 @@ pub(super) fn replica_host(
     let replica = Arc::new(Replica::new(shard, follower.end(), Clock::start(skipped)));
     replica.set_epoch(follower.epoch());
     let metrics = Arc::clone(&replica.metrics);
-    let settings = Arc::clone(&replica.settings);
-    (Arc::clone(&replica), Host { backend: Backend::Replica(replica), metrics, settings, traced: None })
+    let live = Arc::clone(&replica.live);
+    (Arc::clone(&replica), Host { backend: Backend::Replica(replica), metrics, live, traced: None })
 }
 
 /// Ends the replica when its thread stops following, also after an error or a panic.

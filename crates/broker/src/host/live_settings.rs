@@ -1,6 +1,4 @@
-//! The copies of state that connections read without a command: rules for batches, rights, quotas, limits and nodes.
-//!
-//! The host updates them with every applied record before it acknowledges the change.
+//! The settings that connections read without a command: rules for batches, rights, quotas and limits.
 
 mod batch_rules;
 mod early_acks;
@@ -8,26 +6,15 @@ mod warnings;
 
 pub(crate) use batch_rules::BatchRule;
 
-use super::doctor::Doctor;
-use super::former_leaders::FormerLeaders;
 use super::live_access::LiveAccess;
-use super::node_shares::NodeShares;
-use super::recent_changes::RecentChanges;
 use crate::observe::telemetry::Telemetry;
 use crate::quota::{ClientQuotas, ConnectionLimits};
 use batch_rules::BatchRules;
 use early_acks::EarlyAcks;
 use ottla_core::Shard;
-use ottla_core::catalog::{OFFSETS_TOPIC, TopicRef};
+use ottla_core::catalog::TopicRef;
 use ottla_core::config::{ThreadPlan, is_of_absent_part};
-use ottla_doctor::Observer;
-use ottla_sync::Mutex;
-use ottla_types::Millis;
-use ottla_types::record::{CatalogRecord, GroupRecord, LogRecord, Node, TransactionRecord};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI16, AtomicI64, Ordering};
-use std::time::Duration;
-use tokio::sync::{Notify, watch};
+use ottla_types::record::{CatalogRecord, LogRecord};
 use warnings::Warnings;
 
 /// Settings that connections read without a command.
@@ -37,52 +24,24 @@ pub(crate) struct LiveSettings {
     pub(super) threads: ThreadPlan,
     batch_rules: BatchRules,
     connections: ConnectionLimits,
-    /// Wall time when the machine last ran.
-    now: AtomicI64,
     pub(super) warnings: Warnings,
     access: LiveAccess,
     quotas: ClientQuotas,
     telemetry: Telemetry,
-    nodes: watch::Sender<Vec<Node>>,
-    /// The live nodes, plus the absent nodes that still have a place.
-    placed_nodes: Mutex<Arc<[Node]>>,
-    pub(crate) shares: NodeShares,
-    is_draining: AtomicBool,
-    pub(crate) former_leaders: FormerLeaders,
-    pub(crate) doctor: Doctor,
     pub(crate) early_acks: EarlyAcks,
-    pub(crate) recent_changes: RecentChanges,
-    level: AtomicI16,
-    /// Notified when records of a share group are due for its dead-letter queue.
-    pub(crate) dead_letters_due: Notify,
-    /// Notified when `__consumer_offsets` is created.
-    pub(crate) offsets_topic_created: Notify,
 }
 
 impl LiveSettings {
     /// The settings of a shard that was replayed.
     pub(super) fn new(shard: &Shard) -> LiveSettings {
-        let join_delay =
-            Duration::from_millis(shard.catalog().settings().cluster_join_delay.0.unsigned_abs());
         let settings = LiveSettings {
             threads: shard.catalog().settings().threads(),
             batch_rules: BatchRules::new(shard),
             connections: ConnectionLimits::new(shard.catalog().settings()),
-            now: AtomicI64::new(0),
             warnings: Warnings::default(),
-            dead_letters_due: Notify::new(),
-            offsets_topic_created: Notify::new(),
             access: LiveAccess::of_shard(shard),
             telemetry: Telemetry::new(shard.catalog()),
-            nodes: watch::Sender::new(shard.nodes().live().cloned().collect()),
-            placed_nodes: Mutex::new(shard.nodes().placed().cloned().collect()),
-            shares: NodeShares::new(shard.nodes().live().map(|node| node.id), join_delay),
-            is_draining: AtomicBool::new(false),
-            former_leaders: FormerLeaders::new(shard.nodes()),
-            doctor: Doctor::default(),
             early_acks: EarlyAcks::new(shard),
-            recent_changes: RecentChanges::default(),
-            level: shard.nodes().level().into(),
             quotas: ClientQuotas::new(shard.quotas(), shard.catalog().settings()),
         };
         settings.read_broker(shard);
@@ -97,55 +56,19 @@ impl LiveSettings {
         settings
     }
 
-    /// Whether this node is sending its clients elsewhere, because it is about to stop.
-    pub(crate) fn is_draining(&self) -> bool {
-        self.is_draining.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn begin_draining(&self) {
-        self.is_draining.store(true, Ordering::Relaxed);
-    }
-
     /// Takes note of a record that was applied.
     pub(super) fn applied(&self, shard: &Shard, record: &LogRecord) {
         self.access.applied(record);
         if let LogRecord::Quotas(record) = record {
             self.quotas.applied(record);
         }
-        if let LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) = record {
-            self.doctor.ended(self.now(), &self.access, shard, ended);
-        }
         if let LogRecord::Transactions(record) = record {
             self.early_acks.applied(record);
-        }
-        if let LogRecord::ChangeNoted(note) = record {
-            self.recent_changes.add(note);
-        }
-        if let LogRecord::Nodes(_) = record {
-            self.doctor.nodes_changed(self.now(), shard);
-            self.level.store(shard.nodes().level(), Ordering::Relaxed);
-            self.former_leaders.note_change(&self.nodes.borrow(), shard.nodes());
-            // This comes first, so that no Fetch finds the new node without the time of its arrival.
-            self.shares.set_live(shard.nodes().live().map(|node| node.id));
-            *self.placed_nodes.lock() = shard.nodes().placed().cloned().collect();
-            self.nodes.send_replace(shard.nodes().live().cloned().collect());
-        }
-        if let LogRecord::Groups(GroupRecord::DeliveriesUpdated(updated)) = record
-            && updated
-                .partitions
-                .iter()
-                .flat_map(|one| &one.ranges)
-                .any(|range| range.delivery.state.is_archiving())
-        {
-            self.dead_letters_due.notify_one();
         }
         let LogRecord::Catalog(record) = record else { return };
         self.batch_rules.applied(shard, record);
         match record {
             CatalogRecord::TopicCreated(created) => {
-                if created.name == OFFSETS_TOPIC {
-                    self.offsets_topic_created.notify_one();
-                }
                 self.warnings.keys_without_effect(created.configs.iter().map(|(name, _)| name.as_str()));
             }
             CatalogRecord::TopicConfigured(configured) => {
@@ -153,8 +76,8 @@ impl LiveSettings {
             }
             CatalogRecord::BrokerConfigured(_) => self.read_broker(shard),
             CatalogRecord::ClientMetricsConfigured(_) => self.telemetry.configure(shard.catalog()),
-            CatalogRecord::TopicUndeleted(_) => self.dead_letters_due.notify_one(),
-            CatalogRecord::ClusterCreated(_)
+            CatalogRecord::TopicUndeleted(_)
+            | CatalogRecord::ClusterCreated(_)
             | CatalogRecord::TopicHidden(_)
             | CatalogRecord::HiddenTopicRestored(_)
             | CatalogRecord::GroupConfigured(_)
@@ -173,11 +96,6 @@ impl LiveSettings {
         &self.access
     }
 
-    /// Reports an event to the rules that find mistakes of applications.
-    pub(crate) fn observe<T>(&self, event: impl FnOnce(&mut Observer) -> T) -> T {
-        self.doctor.observe(self.now(), &self.access, event)
-    }
-
     /// The client quotas and their usage meters.
     pub(crate) fn quotas(&self) -> &ClientQuotas {
         &self.quotas
@@ -188,38 +106,13 @@ impl LiveSettings {
         &self.telemetry
     }
 
-    /// The live nodes that the log names, by id.
-    pub(crate) fn nodes(&self) -> watch::Receiver<Vec<Node>> {
-        self.nodes.subscribe()
-    }
-
-    /// The live nodes, and the absent ones that no other node has replaced, in the order of their places.
-    pub(crate) fn placed_nodes(&self) -> Arc<[Node]> {
-        Arc::clone(&self.placed_nodes.lock())
-    }
-
-    /// The level of the cluster (C-37).
-    pub(crate) fn level(&self) -> i16 {
-        self.level.load(Ordering::Relaxed)
-    }
-
     /// The limits of connections.
     pub(crate) fn connections(&self) -> &ConnectionLimits {
         &self.connections
     }
 
-    /// Wall time when the machine last ran: at most a minute ago.
-    pub(crate) fn now(&self) -> Millis {
-        Millis(self.now.load(Ordering::Relaxed))
-    }
-
-    pub(super) fn ran_at(&self, now: Millis) {
-        self.now.store(now.0, Ordering::Relaxed);
-    }
-
     fn read_broker(&self, shard: &Shard) {
         self.connections.configure(shard.catalog().settings());
-        self.doctor.configure(shard);
         self.early_acks.configure(shard);
         let in_force = shard.catalog().broker_configs().in_force();
         self.warnings.keys_without_effect(in_force.keys().map(String::as_str));

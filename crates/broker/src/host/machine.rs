@@ -12,7 +12,7 @@ use super::housekeeping::Housekeeping;
 use super::import::check_servable;
 use super::lease_waiters::LeaseWaiters;
 use super::linger::Linger;
-use super::live_settings::LiveSettings;
+use super::live_state::LiveState;
 use super::mailbox::{Inbox, Mailbox, Wakeup, mailbox};
 use super::protections::{ProtectionTimer, warn_of_clock_jump};
 use super::refused_batches::RefusedBatches;
@@ -97,12 +97,12 @@ pub(super) fn prepare(
     };
     let (ended, end_seen) = watch::channel(None);
     let metrics = Arc::new(Metrics::new());
-    let settings = Arc::new(LiveSettings::new(&shard));
+    let live = Arc::new(LiveState::new(&shard));
     let history = HistoryTimer::new(now(), &shard, &log, options.log.is_offline);
     let rewriter = Rewriter::new(now(), &shard, &log, &recovered, Arc::clone(&metrics), mailbox.clone())?;
     let mut machine = Machine {
         metrics: Arc::clone(&metrics),
-        settings: Arc::clone(&settings),
+        live: Arc::clone(&live),
         rewriter,
         history,
         protections,
@@ -150,7 +150,7 @@ pub(super) fn prepare(
     machine.begin(now(), options.cluster_id);
     let workers = Arc::clone(&machine.rewriter.workers);
     let leader = Leader::new(mailbox, machine.shard.shared(), workers, machine.log.caller_writer());
-    let host = Host { backend: Backend::Leader(Arc::new(leader)), metrics, settings, traced: None };
+    let host = Host { backend: Backend::Leader(Arc::new(leader)), metrics, live, traced: None };
     Ok(Ready { machine, host, ended: end_seen, recovered })
 }
 
@@ -224,7 +224,7 @@ pub(super) struct Machine {
     pub(super) refused_batches: RefusedBatches,
     pub(super) space: Space,
     pub(super) metrics: Arc<Metrics>,
-    pub(super) settings: Arc<LiveSettings>,
+    pub(super) live: Arc<LiveState>,
     /// The log refused a record since the last look at the timers.
     pub(super) refused: bool,
 }
@@ -442,7 +442,7 @@ impl Machine {
                 self.witness.appended(record, at.end);
                 self.housekeeping.applied(record);
                 self.metrics.appended(record);
-                self.settings.applied(&self.shard, record);
+                self.live.applied(&self.shard, record);
                 self.shard.watchers().applied(record);
                 return true;
             }

@@ -9,7 +9,7 @@
 //! replica sees everything that was acknowledged before it, as on the leader.
 
 use super::clock::Clock;
-use super::live_settings::LiveSettings;
+use super::live_state::LiveState;
 use super::served_partitions::ServedPartitions;
 use super::watch::Watchers;
 use super::{HostError, Message, ReadShard};
@@ -30,7 +30,7 @@ pub(crate) struct Replica {
     /// `None` once the replica has stopped.
     state: std::sync::Mutex<Option<State>>,
     clock: Clock,
-    pub(super) settings: Arc<LiveSettings>,
+    pub(super) live: Arc<LiveState>,
     pub(super) metrics: Arc<Metrics>,
     /// The position up to which the log was applied.
     applied: watch::Sender<LogPosition>,
@@ -83,13 +83,13 @@ pub(super) fn record_position(at: EntryRange) -> RecordPosition {
 impl Replica {
     /// `shard` has the whole snapshot, and the log up to `end`.
     pub(super) fn new(shard: Shard, end: LogPosition, clock: Clock) -> Replica {
-        let settings = Arc::new(LiveSettings::new(&shard));
+        let live = Arc::new(LiveState::new(&shard));
         let state =
             State { shard, watchers: Watchers::default(), unindexed: VecDeque::new(), indexed: Vec::new() };
         let replica = Replica {
             state: std::sync::Mutex::new(Some(state)),
             clock,
-            settings,
+            live,
             metrics: Arc::new(Metrics::new()),
             applied: watch::Sender::new(end),
             epoch: AtomicU32::new(0),
@@ -137,7 +137,7 @@ impl Replica {
         for item in items {
             replay(&mut state.shard, item);
             let (ReplayItem::Entry(_, record) | ReplayItem::Snapshot(record)) = item;
-            self.settings.applied(&state.shard, record);
+            self.live.applied(&state.shard, record);
             state.watchers.applied(record);
             // Only the leader counts what is produced, so that the sum over all nodes is right.
             if let LogRecord::Catalog(CatalogRecord::TopicDeleted(_) | CatalogRecord::TopicHidden(_)) = record
@@ -152,7 +152,7 @@ impl Replica {
                 state.watchers.advanced(partition);
             }
         }
-        self.settings.ran_at(now.after(self.clock.wall_offset(now)));
+        self.live.ran_at(now.after(self.clock.wall_offset(now)));
         self.applied.send_replace(end);
         self.run_reads(state);
         true

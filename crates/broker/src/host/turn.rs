@@ -35,7 +35,7 @@ impl Machine {
     /// host should stop.
     pub(super) fn run_while(&mut self, now: Millis, has_time: impl Fn() -> bool) -> bool {
         self.shard.withdraw();
-        self.settings.ran_at(self.shard.wall(now));
+        self.live.ran_at(self.shard.wall(now));
         self.history.begin_turn(now, &self.shard, &mut self.housekeeping);
         self.last_turn = now;
         self.waits_for_log = false;

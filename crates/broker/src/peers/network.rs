@@ -123,9 +123,9 @@ impl ClusterKey {
     }
 
     fn admit_shared_key(&self, stream: PeerStream) -> io::Result<PeerStream> {
-        let is_trusted = |host: &Host| host.settings().level() < NODE_KEYS_LEVEL;
+        let is_trusted = |host: &Host| host.cluster().level() < NODE_KEYS_LEVEL;
         // A new cluster gets its level together with its first node.
-        let has_level = |host: &Host| !host.settings().placed_nodes().is_empty();
+        let has_level = |host: &Host| !host.cluster().placed_nodes().is_empty();
         let host = self.host.clone().filter(|host| has_level(host) && is_trusted(host)).ok_or_else(|| {
             io::Error::other("the other end has no key of its own: it is too old for this cluster's level")
         })?;

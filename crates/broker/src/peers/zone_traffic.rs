@@ -19,7 +19,7 @@ impl ZoneMeter {
     pub(super) fn crosses_zones(&self, address: &NodeAddress) -> bool {
         let is_elsewhere = |node: &Node| node.zone.as_ref().is_some_and(|zone| *zone != self.zone);
         self.host
-            .settings()
+            .cluster()
             .nodes()
             .borrow()
             .iter()

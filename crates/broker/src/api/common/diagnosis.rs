@@ -33,24 +33,19 @@ pub(crate) fn request<'a>(
     transactional_id: &'a str,
     producer: ProducerKey,
 ) -> TransactionalRequest<'a> {
-    TransactionalRequest {
-        now: ctx.host.settings().now().0,
-        sender: sender(session),
-        transactional_id,
-        producer,
-    }
+    TransactionalRequest { now: ctx.host.live().now().0, sender: sender(session), transactional_id, producer }
 }
 
 /// Reports how long a transaction step waited, if early acknowledgements could have avoided the wait.
 pub(crate) fn step_answered(ctx: &Context, transactional_id: &str, submitted: Instant) {
     let wait = submitted.elapsed();
     let settings = ctx.host.settings();
+    let live = ctx.host.live();
     if wait >= NOTICEABLE_WAIT
         && super::early_acks::could_help(ctx)
         && !settings.early_acks.selects(transactional_id)
     {
-        settings
-            .observe(|observer| observer.waited(settings.now().0, transactional_id, wait.as_millis() as i64));
+        live.observe(|observer| observer.waited(live.now().0, transactional_id, wait.as_millis() as i64));
     }
 }
 
@@ -73,7 +68,7 @@ pub(crate) fn offsets(
         let mut accepted = (rows.by_ref().take(ROWS_PER_REPORT))
             .filter(|(_, _, code)| *code == 0)
             .map(|(index, offset, _)| (partition(topic, index), offset));
-        ctx.host.settings().observe(|observer| report(observer, &mut accepted));
+        ctx.host.live().observe(|observer| report(observer, &mut accepted));
         // The observer stops early when it has no room.
         accepted.for_each(drop);
     }
@@ -81,7 +76,7 @@ pub(crate) fn offsets(
 
 /// Reports the partitions whose committed offsets a client has asked for by name.
 pub(crate) fn positions_requested(ctx: &Context, session: &Session, group: &OffsetFetchResponseGroup) {
-    let now = ctx.host.settings().now().0;
+    let now = ctx.host.live().now().0;
     for topic in &group.topics {
         let rows =
             topic.partitions.iter().map(|row| (row.partition_index, row.committed_offset, row.error_code));
@@ -106,7 +101,7 @@ pub(crate) async fn check_ends(
     });
     if let Ok(Some((at, offset, position))) = found.await {
         ctx.host
-            .settings()
+            .live()
             .observe(|observer| observer.plain_position(sender(session), membership, at, offset, position));
     }
 }
@@ -124,7 +119,7 @@ pub(crate) fn refusal(
         return;
     }
     let request = request(ctx, session, transactional_id, producer);
-    if let Some(timeout_ms) = ctx.host.settings().observe(|observer| observer.refused(&request)) {
+    if let Some(timeout_ms) = ctx.host.live().observe(|observer| observer.refused(&request)) {
         let why = format!(
             "the transaction timed out: the broker aborted it after transaction.timeout.ms ({timeout_ms} \
              ms), which bumped the epoch"
@@ -179,16 +174,16 @@ impl TransactionalBatches {
         let mut written = written.take(ROWS_PER_REPORT).peekable();
         if written.peek().is_some() {
             let request = request(ctx, session, transactional_id, self.producer);
-            ctx.host.settings().observe(|observer| observer.produced(&request, written));
+            ctx.host.live().observe(|observer| observer.produced(&request, written));
         }
     }
 }
 
 /// Reports that a member is alive. Call it after the state machine has run, which updates the time.
 pub(crate) fn heartbeat(ctx: &Context, member_id: &str) {
-    let settings = ctx.host.settings();
-    if settings.doctor.has_inputs() {
-        settings.observe(|observer| observer.heartbeat(settings.now().0, member_id));
+    let live = ctx.host.live();
+    if live.doctor.has_inputs() {
+        live.observe(|observer| observer.heartbeat(live.now().0, member_id));
     }
 }
 
@@ -198,14 +193,14 @@ pub(crate) fn fetched<'a>(
     session: &Session,
     delivered: impl Iterator<Item = (&'a PartitionRead, &'a PartitionRecords)> + Clone,
 ) {
-    let settings = ctx.host.settings();
+    let live = ctx.host.live();
     let at = |records: &PartitionRecords| partition(records.at.topic, records.at.partition);
-    if settings.doctor.has_inputs() {
+    if live.doctor.has_inputs() {
         let host = session.peer.ip();
-        let now = settings.now().0;
+        let now = live.now().0;
         let mut rest = delivered.clone().peekable();
         while rest.peek().is_some() {
-            settings.observe(|observer| {
+            live.observe(|observer| {
                 for (read, records) in rest.by_ref().take(ROWS_PER_REPORT) {
                     observer.fetched(now, host, at(records), read.from.0);
                 }
@@ -218,7 +213,7 @@ pub(crate) fn fetched<'a>(
         let is_delivered = aborted.first_offset.0 < read.from.0.saturating_add_unsigned(records.offsets);
         if is_delivered && session.software().is_none_or(|[name, _]| name != OWN_LIBRARY) {
             let offsets = aborted.first_offset.0..aborted.marker_offset.0;
-            settings.observe(|observer| observer.fetched_aborted(sender(session), at(records), offsets));
+            live.observe(|observer| observer.fetched_aborted(sender(session), at(records), offsets));
             ctx.report_findings_to_leader();
         }
     }

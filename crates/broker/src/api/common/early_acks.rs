@@ -42,5 +42,5 @@ pub(crate) fn terms(
 
 /// Whether the setting would speed up a producer that it selects.
 pub(crate) fn could_help(ctx: &Context) -> bool {
-    ctx.role.is_in_cluster() && ctx.host.settings().nodes().borrow().len() > 1
+    ctx.role.is_in_cluster() && ctx.host.cluster().nodes().borrow().len() > 1
 }

@@ -19,7 +19,7 @@ pub(super) fn refusal(request: &dyn AnyRequest, Call { ctx, session, .. }: &Call
         return None;
     }
     session.warn_before_stop();
-    ctx.host.settings().is_draining().then(|| produce::refuse_all(request, ErrorCode::NOT_LEADER_OR_FOLLOWER))
+    ctx.host.cluster().is_draining().then(|| produce::refuse_all(request, ErrorCode::NOT_LEADER_OR_FOLLOWER))
 }
 
 pub(super) fn respond(refusal: ProduceResponse, call: Call) -> ReplyFuture {

@@ -137,8 +137,8 @@ fn count_reply(call: &Call, reply: &Reply) {
     metrics.record_latency(latency);
     if latency >= SLOW_STEP && (call.row.key == ApiKey::PRODUCE || TRANSACTION_STEPS.contains(&call.row.key))
     {
-        let settings = call.ctx.host.settings();
-        settings.observe(|observer| observer.disturbed(settings.now().0));
+        let live = call.ctx.host.live();
+        live.observe(|observer| observer.disturbed(live.now().0));
     }
     match reply {
         Reply::Send(chunks, _) | Reply::SendAndClose(chunks, _) => {

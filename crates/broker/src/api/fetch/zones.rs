@@ -29,7 +29,7 @@ pub(super) async fn route(
         return Ok(vec![Routing::Serve; reads.len()]);
     }
     let closer = preferred_replicas(ctx, session, rack, reads).await?;
-    let last_join = ctx.host.settings().shares.last_arrival();
+    let last_join = ctx.host.cluster().shares.last_arrival();
     Ok(session.redirects.lock().route(Instant::now(), last_join, &closer))
 }
 

@@ -22,9 +22,9 @@ pub(in crate::api) async fn needs_leader(
     session: &Session,
     request: &MetadataRequest,
 ) -> Result<bool, HostError> {
-    let settings = ctx.host.settings();
+    let cluster = ctx.host.cluster();
     if session.needs(Workaround::ListFormerLeaders)
-        && !settings.former_leaders.possibly_within(&settings.placed_nodes(), FORMER_LEADER_TIME).is_empty()
+        && !cluster.former_leaders.possibly_within(&cluster.placed_nodes(), FORMER_LEADER_TIME).is_empty()
     {
         return Ok(true);
     }

@@ -49,8 +49,7 @@ async fn check(ctx: Arc<Context>, at: TopicPartition, payload: Bytes) -> Result<
     let partition_data = vec![PartitionProduceData { records: Some(payload.into()), ..Default::default() }];
     let data = [TopicProduceData { partition_data, ..Default::default() }];
     let records = data[0].partition_data[0].records.as_ref();
-    let batch =
-        CheckSchedule::new(&ctx, &checks, &data).check(records, &rule, ctx.host.settings().now()).await?;
+    let batch = CheckSchedule::new(&ctx, &checks, &data).check(records, &rule, ctx.host.live().now()).await?;
     if let Some(index) = batch.walked.keyless.filter(|_| rule.needs_keys) {
         return Err(OwnBatchError::Record(
             index as usize,

@@ -84,6 +84,7 @@ async fn check_all(
     let checks = BatchChecks::new(ctx, session, request, version);
     let mut schedule = CheckSchedule::new(ctx, &checks, &request.topic_data);
     let settings = ctx.host.settings();
+    let live = ctx.host.live();
     let rights = ctx.rights(session);
     let mut checked = Vec::new();
     let mut batches = Vec::<KeyedBatch>::new();
@@ -103,7 +104,7 @@ async fn check_all(
         }
         for partition in &topic.partition_data {
             let as_sent = BatchRule { compression: None, ..rule };
-            let batch = schedule.check(partition.records.as_ref(), &as_sent, settings.now()).await.ok();
+            let batch = schedule.check(partition.records.as_ref(), &as_sent, live.now()).await.ok();
             let batch = batch.filter(|batch| !batch.stamped && batch.suspects.is_empty())?;
             // The leader changes the codec, within its budgets of memory and time.
             let codec = BatchHeader::parse(&batch.payload).ok()?.compression().ok()?;

@@ -119,7 +119,7 @@ impl<'a> CheckSchedule<'a> {
             let why = "the request ran out of time or memory on its other batches: resend this batch";
             return Err(BatchRefusal::new(ErrorCode::REQUEST_TIMED_OUT, why));
         }
-        let now = self.ctx.host.settings().now();
+        let now = self.ctx.host.live().now();
         let batch = self.clock.measure(|| self.checks.check(records, rule, now))?;
         if self.is_recompressed(records, rule) {
             self.recompressed_bytes += batch.payload.len();

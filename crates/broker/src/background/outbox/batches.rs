@@ -170,7 +170,7 @@ impl<'a> Batcher<'a> {
         }
         // The topic's codec may enlarge incompressible records.
         let max_bytes = Appender::new(self.ctx, at).max_bytes / 8 * 7;
-        let timestamp = self.ctx.host.settings().now().0;
+        let timestamp = self.ctx.host.live().now().0;
         let (id, epoch) = self.producer;
         let mut builder =
             BatchBuilder::new(Compression::None).producer(id.0, epoch.0, sequence).transactional(true);

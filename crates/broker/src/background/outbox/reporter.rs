@@ -92,13 +92,13 @@ impl Reporter {
     }
 
     pub(super) fn find(&self, code: Code, evidence: String) {
-        let settings = self.ctx.host.settings();
+        let live = self.ctx.host.live();
         let transactional_id = outbox_transactional_id(&self.name);
-        settings.doctor.raise(outbox_finding(code, transactional_id, evidence, settings.now().0));
+        live.doctor.raise(outbox_finding(code, transactional_id, evidence, live.now().0));
     }
 
     fn resolve(&self, code: Code) {
-        self.ctx.host.settings().doctor.resolve(code, &outbox_transactional_id(&self.name));
+        self.ctx.host.live().doctor.resolve(code, &outbox_transactional_id(&self.name));
     }
 }
 

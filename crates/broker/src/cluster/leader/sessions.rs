@@ -14,7 +14,6 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 use tokio::time::sleep;
 
 impl Leader {
@@ -22,7 +21,7 @@ impl Leader {
         if self.until_stop(sleep(REJOIN_TIMEOUT)).await.is_none() {
             return;
         }
-        let nodes = self.context.host.settings().nodes().borrow().clone();
+        let nodes = self.context.host.cluster().nodes().borrow().clone();
         let sessions = self.sessions.lock();
         for address in nodes.iter().filter_map(|node| node.address()).filter(|one| !sessions.contains(one)) {
             tracing::warn!(address.host, address.port, "a node has not joined the new leader");
@@ -76,7 +75,7 @@ impl Leader {
         RegisterNode { listeners, max_level, .. }: &RegisterNode,
         declared: &SharedSettings,
     ) -> Result<NodeAddress, ErrorCode> {
-        if *max_level < self.context.host.settings().level() {
+        if *max_level < self.context.host.cluster().level() {
             return Err(ErrorCode::UNSUPPORTED_VERSION);
         }
         let own: BTreeSet<&str> = self.context.listeners.iter().map(|listener| listener.name()).collect();
