@@ -44,4 +44,4 @@ pub use job::{
 };
 pub use limits::{Conditions, ReplayBounds, Storage};
 pub use planner::Planner;
-pub use tail_bound::{Tail, TailBound};
+pub use tail_bound::{Tail, TailBound, TailFill};

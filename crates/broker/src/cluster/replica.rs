@@ -211,6 +211,6 @@ async fn ask_for_read_indexes(
         replica.replace_next_slots(slots);
         replica.set_read_index(count, index);
         // The leader closes a connection that is silent.
-        count = timeout(super::leader::IDLE_TIMEOUT / 2, replica.unindexed_reads()).await.unwrap_or(0);
+        count = timeout(super::leader::IDLE_TIMEOUT / 2, replica.reads_without_index()).await.unwrap_or(0);
     }
 }

@@ -81,7 +81,7 @@ impl Machine {
         if let Some((job, parts)) = self.rewriter.installs() {
             self.step(now, Input::Partitions(PartitionCommand::InstallParts(parts)));
             if let Some((bytes, took)) = self.rewriter.installed(now, &self.shard, job) {
-                self.throttle.managed(bytes, took);
+                self.throttle.record_flush(bytes, took);
             }
             if std::mem::take(&mut self.rewriter.has_deleted) {
                 self.erasure.note_compaction(&self.log);
@@ -145,8 +145,8 @@ impl Machine {
             return self.refuse(now, waiter);
         }
         let Waiter { submission, growth } = waiter;
-        let level = self.rewriter.planner.tail_bound().level(self.tail());
-        let mut mute = self.throttle.mute(now, level, growth.bytes);
+        let fill = self.rewriter.planner.tail_bound().fill(self.tail());
+        let mut mute = self.throttle.mute(now, fill, growth.bytes);
         if let Some(backlog) = self.rewriter.reader.wal_backlog() {
             mute = mute.max(self.wal_throttle.mute_for_copy(now, backlog, inline_bytes(&submission.produce)));
         }

@@ -109,7 +109,7 @@ pub(super) fn prepare(
         confirmed_offset: ConfirmedOffset::default(),
         throttle: Throttle::default(),
         wal_throttle: Throttle::default(),
-        waiting: WaitingProduces::new(most_waiting(&shard)),
+        waiting: WaitingProduces::new(max_waiting_bytes(&shard)),
         full_tail: None,
         refused_batches: RefusedBatches::default(),
         space: Space::new(log.reader()),
@@ -165,7 +165,7 @@ fn log_callbacks(mailbox: &Mailbox) -> Callbacks {
 
 /// The maximum bytes of Produce requests waiting for room in the tail: most of the shared request memory, with some
 /// left over for other requests.
-fn most_waiting(shard: &Shard) -> u64 {
+fn max_waiting_bytes(shard: &Shard) -> u64 {
     let io = &shard.catalog().settings().io;
     io.queued_request_bytes.saturating_sub(io.max_request_bytes) as u64 / 12 * 11
 }

@@ -48,7 +48,7 @@ struct State {
     shard: Shard,
     watchers: Watchers,
     /// Reads without a read index, oldest first.
-    unindexed: VecDeque<ReadShard>,
+    without_index: VecDeque<ReadShard>,
     indexed: Vec<(LogPosition, ReadShard)>,
 }
 
@@ -84,8 +84,12 @@ impl Replica {
     /// `shard` has the whole snapshot, and the log up to `end`.
     pub(super) fn new(shard: Shard, end: LogPosition, clock: Clock) -> Replica {
         let live = Arc::new(LiveState::new(&shard));
-        let state =
-            State { shard, watchers: Watchers::default(), unindexed: VecDeque::new(), indexed: Vec::new() };
+        let state = State {
+            shard,
+            watchers: Watchers::default(),
+            without_index: VecDeque::new(),
+            indexed: Vec::new(),
+        };
         let replica = Replica {
             state: std::sync::Mutex::new(Some(state)),
             clock,
@@ -121,7 +125,7 @@ impl Replica {
                 look(shard, self.clock.now(), watchers);
             }
             Message::Read(_, look, _) => {
-                self.state().as_mut().ok_or(HostError::Gone)?.unindexed.push_back(look);
+                self.state().as_mut().ok_or(HostError::Gone)?.without_index.push_back(look);
                 self.needs_read_index.notify_one();
             }
             _ => return Err(HostError::Gone),
@@ -222,9 +226,9 @@ impl Replica {
     }
 
     /// Waits until reads need a read index, and returns their number.
-    pub(crate) async fn unindexed_reads(&self) -> usize {
+    pub(crate) async fn reads_without_index(&self) -> usize {
         loop {
-            let count = self.state().as_ref().map_or(0, |state| state.unindexed.len());
+            let count = self.state().as_ref().map_or(0, |state| state.without_index.len());
             if count > 0 {
                 return count;
             }
@@ -236,7 +240,7 @@ impl Replica {
     pub(crate) fn set_read_index(&self, count: usize, index: LogPosition) {
         self.change_news(|news| news.end = news.end.max(Some(index)));
         if let Some(state) = self.state().as_mut() {
-            let reads = state.unindexed.drain(..count.min(state.unindexed.len()));
+            let reads = state.without_index.drain(..count.min(state.without_index.len()));
             state.indexed.extend(reads.map(|look| (index, look)));
             self.run_reads(state);
         }

@@ -122,7 +122,7 @@ impl Rewriter {
     /// Starts the jobs that are due. Returns false if the planner had nothing to do, so that its pins are unchanged.
     pub(super) fn consider(&mut self, now: Millis, shard: &Shard, log: &Log, conditions: Conditions) -> bool {
         let tail = Tail::of(shard.partitions(), conditions.end);
-        self.pace.follow_tail(now, self.planner.tail_bound().level(tail), self.planner.is_flushing());
+        self.pace.follow_tail(now, self.planner.tail_bound().fill(tail), self.planner.is_flushing());
         self.metrics.tail_bytes.set(tail.bytes);
         self.metrics.tail_batches.set(tail.batches);
         self.metrics.adopted_bytes.set(shard.partitions().adopted_bytes());

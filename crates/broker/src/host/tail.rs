@@ -2,11 +2,12 @@
 //! what the rewriter manages; at the bound they wait. Only producers wait.
 //!
 //! ```text
-//!   0          half              three quarters            bound
-//!   ├── free ───┼── is rewritten ──┼── and throttled ───────┤ Produce waits
+//!   0       quarter        half          three quarters      bound
+//!   ├─ free ──┼─ flushed if ─┼── flushed ──┼── and throttled ──┤ Produce waits
+//!                the log is busy
 //! ```
 
-use ottla_core::maintenance::Tail;
+use ottla_core::maintenance::{Tail, TailFill};
 use ottla_core::partitions::{Produce, ProduceBatch};
 use ottla_store::CopyBacklog;
 use ottla_types::Millis;
@@ -58,7 +59,7 @@ impl Default for Throttle {
 
 impl Throttle {
     /// The rewriter has written `bytes` in `took`.
-    pub(super) fn managed(&mut self, bytes: u64, took: Millis) {
+    pub(super) fn record_flush(&mut self, bytes: u64, took: Millis) {
         let took = u64::try_from(took.0).unwrap_or(0).max(1);
         // A small flush mostly measures latency, so flushes are weighted by their duration.
         let earlier_ms = self.measured_ms * 3 / 4;
@@ -70,19 +71,19 @@ impl Throttle {
     /// As [`Throttle::mute`], for a producer that adds `bytes` to a WAL whose copy in the bucket is behind.
     pub(super) fn mute_for_copy(&mut self, now: Millis, backlog: CopyBacklog, bytes: u64) -> Millis {
         self.rate = backlog.bytes_per_second;
-        let level = backlog.time.as_millis() as u64 * 1000 / MAX_COPY_MILLIS;
-        let mute = self.pace(now, level, bytes, LEAST_COPY_RATE);
+        let fill = TailFill(backlog.time.as_millis() as u64 * TailFill::FULL.0 / MAX_COPY_MILLIS);
+        let mute = self.pace(now, fill, bytes, LEAST_COPY_RATE);
         if backlog.is_guess { mute.min(MAX_GUESSED_MUTE) } else { mute }
     }
 
-    /// How long to mute a producer that sends `bytes`, at this level of the tail.
-    pub(super) fn mute(&mut self, now: Millis, level: u64, bytes: u64) -> Millis {
-        self.pace(now, level, bytes, LEAST_RATE)
+    /// How long to mute a producer that sends `bytes`, while the tail is this full.
+    pub(super) fn mute(&mut self, now: Millis, fill: TailFill, bytes: u64) -> Millis {
+        self.pace(now, fill, bytes, LEAST_RATE)
     }
 
-    fn pace(&mut self, now: Millis, level: u64, bytes: u64, least_rate: u64) -> Millis {
+    fn pace(&mut self, now: Millis, fill: TailFill, bytes: u64, least_rate: u64) -> Millis {
         let now = u64::try_from(now.0).unwrap_or(0).saturating_mul(1000);
-        let Some(above) = level.checked_sub(750) else {
+        let Some(above) = fill.0.checked_sub(TailFill::THROTTLED.0) else {
             self.through = 0;
             return Millis(0);
         };
@@ -122,14 +123,14 @@ mod tests {
     fn producers_together_bring_what_the_rewriter_manages() {
         let mut throttle = Throttle::default();
         for _ in 0..100 {
-            throttle.managed(10 << 20, Millis(1000));
+            throttle.record_flush(10 << 20, Millis(1000));
         }
-        assert_eq!(throttle.mute(Millis(0), 749, 1 << 20), Millis(0));
+        assert_eq!(throttle.mute(Millis(0), TailFill(749), 1 << 20), Millis(0));
         // Ten producers of a mebibyte each at ten mebibytes a second: the last one has to wait for a second.
-        let waits: Vec<i64> = (0..10).map(|_| throttle.mute(Millis(0), 750, 1 << 20).0).collect();
+        let waits: Vec<i64> = (0..10).map(|_| throttle.mute(Millis(0), TailFill(750), 1 << 20).0).collect();
         assert!((95..=105).contains(&waits[0]) && (950..=1050).contains(&waits[9]), "{waits:?}");
         // At the bound it is a quarter of that.
-        assert!((350..=450).contains(&throttle.mute(Millis(60_000), 1000, 1 << 20).0));
-        assert_eq!(throttle.mute(Millis(60_000), 1000, 1 << 30), Millis(5000));
+        assert!((350..=450).contains(&throttle.mute(Millis(60_000), TailFill(1000), 1 << 20).0));
+        assert_eq!(throttle.mute(Millis(60_000), TailFill(1000), 1 << 30), Millis(5000));
     }
 }

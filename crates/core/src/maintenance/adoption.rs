@@ -12,6 +12,13 @@ use ottla_types::{LogPosition, Millis};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+/// A segment is kept only if its adopted batches fill this many eighths of it. Otherwise a copy frees more than it costs.
+const MIN_KEPT_EIGHTHS: u64 = 5;
+/// Batches are medium-sized from `ottla.adopt.min.batch.bytes` divided by this.
+const MEDIUM_DIVISOR: u64 = 8;
+/// The same for batches that continue a part. It is larger, or a partition near a threshold would get a new part in
+/// every segment.
+const GROWING_DIVISOR: u64 = 16;
 /// Medium-sized batches are adopted if their partition has at least one in this many bytes of the segment. The reader
 /// of a quieter partition would have to open a file for every few batches.
 const MIN_SHARE: u64 = 512;
@@ -68,7 +75,7 @@ impl Candidate<'_> {
         adoption.others = between.filter_map(|other| Some(other.first()?.start..other.last()?.end)).collect();
 
         let bytes = adoption.bytes();
-        let fills_segment = bytes >= self.min_bytes.max(used_bytes / 8 * 5);
+        let fills_segment = bytes >= self.min_bytes.max(used_bytes / 8 * MIN_KEPT_EIGHTHS);
         // Punching a hole takes a device about as long as moving a large batch, and a copy moves each byte twice.
         let hole_cost = (adoption.others.len() as u64).saturating_mul(settings.adopt_min_batch_bytes);
         let pays = settings.adopt_min_batch_bytes == 0 || (fills_segment && hole_cost <= 2 * bytes);
@@ -97,7 +104,7 @@ impl Candidate<'_> {
             part.last_offset.plus(1) == first.base_offset
                 && partition.log_start() <= part.base_offset
                 && (segments.end..segments.start + AdoptedPlace::MAX_SEGMENTS).contains(&self.segment)
-                && takes(part, first, cut)
+                && can_extend(part, first, cut)
                 && partitions.are_adopted(segments.end..self.segment)
         };
         let previous = partition.parts_from(first.base_offset.plus(-1)).first().filter(can_grow);
@@ -106,10 +113,11 @@ impl Candidate<'_> {
         let bytes: u64 = sizes().sum();
         let average = bytes.checked_div(sizes().count() as u64)?;
         let large = context.shard.catalog().settings().adopt_min_batch_bytes;
-        // Growing a part needs less, or a partition near a threshold would get a new part in every segment.
         let qualifies = match previous {
-            Some(_) => average >= large / 16,
-            None => average >= large || (average >= large / 8 && bytes >= used_bytes / MIN_SHARE),
+            Some(_) => average >= large / GROWING_DIVISOR,
+            None => {
+                average >= large || (average >= large / MEDIUM_DIVISOR && bytes >= used_bytes / MIN_SHARE)
+            }
         };
         qualifies
             .then(|| cut_into_pieces(previous, batches, cut, context.limits.storage.segment_bytes as u32))
@@ -117,7 +125,7 @@ impl Candidate<'_> {
 }
 
 /// Parts end at multiples of the span, so that those of all partitions expire together and free whole segments.
-fn takes(part: &RunPart, batch: &StoredBatch, cut: PartLimits) -> bool {
+fn can_extend(part: &RunPart, batch: &StoredBatch, cut: PartLimits) -> bool {
     let period = |time: Millis| time.0.div_euclid(cut.span.0);
     // A marker cannot be adopted by itself, so it may exceed the size.
     let fits = batch.log_range().is_none() || part.bytes + u64::from(size(batch)) <= cut.bytes;
@@ -138,7 +146,7 @@ fn cut_into_pieces(
     };
     let mut pieces = Vec::from_iter(previous.map(continued));
     for batch in batches {
-        let open = pieces.pop_if(|piece| takes(&piece.part, batch, cut));
+        let open = pieces.pop_if(|piece| can_extend(&piece.part, batch, cut));
         let mut piece = open.unwrap_or_else(|| Piece {
             part: RunPart::starting_at(batch),
             start: None,

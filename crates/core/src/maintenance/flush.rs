@@ -7,6 +7,7 @@ use super::context::{Context, PlannedJob};
 use super::job::{Action, JobReport};
 use super::limits::{Conditions, Limits, RETRY_DELAY};
 use super::tail_bound::Tail;
+use super::tail_bound::TailFill;
 use crate::partitions::{Partitions, TailPlan};
 use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
 use std::ops::Range;
@@ -200,7 +201,7 @@ fn fit_into_memory(context: &Context<'_>, plan: &mut TailPlan) -> bool {
 pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditions) -> Option<LogPosition> {
     let Conditions { durable, has_waiting_producers, .. } = *conditions;
     if partitions.object_bytes() > 0 {
-        let is_half_full = limits.tail.level(Tail::of(partitions, conditions.end)) > 500;
+        let is_half_full = limits.tail.fill(Tail::of(partitions, conditions.end)) > TailFill::HALF;
         let is_due = is_half_full || partitions.objects().len() > MAX_OBJECTS || has_waiting_producers;
         // Data objects have no position, so a tail that consists mostly of them is taken whole.
         return is_due.then(|| end_of_oldest_segments(partitions, limits, durable).unwrap_or(durable));

@@ -66,7 +66,7 @@ pub(super) struct Lanes {
     pub(super) merge: MergeLane,
     pub(super) compaction: CompactionLane,
     pub(super) erasure: ErasureLane,
-    /// A lane that starts a job goes to the back, so every lane with work gets a slot within one round.
+    /// A lane that starts a job goes to the back, so every lane with work gets its turn within one round.
     queue: [Lane; 9],
     paused_until: BTreeMap<Lane, Millis>,
 }
@@ -97,14 +97,14 @@ impl Lanes {
         }
     }
 
-    /// The job of the first lane in the queue that has one, if a slot is free. `id` is the id that it will get.
+    /// The job of the first lane in the queue that has one, if another job may run. `id` is the id that it will get.
     pub(super) fn plan(
         &mut self,
         context: &mut Context<'_>,
         running: &BTreeMap<JobId, RunningJob>,
         id: JobId,
     ) -> Option<(Lane, PlannedJob)> {
-        if running.values().filter(|job| job.lane != Lane::Flush).count() >= context.limits.slots {
+        if running.values().filter(|job| job.lane != Lane::Flush).count() >= context.limits.concurrent_jobs {
             return None;
         }
         for (index, lane) in self.queue.into_iter().enumerate() {

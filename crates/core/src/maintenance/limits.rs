@@ -61,7 +61,7 @@ pub(super) struct Limits {
     /// The bytes of log that one flush covers, before rounding up to whole segments.
     pub(super) flush_bytes: u64,
     /// How many jobs run at once, in addition to the flush.
-    pub(super) slots: usize,
+    pub(super) concurrent_jobs: usize,
     /// The memory that each of those reads into.
     pub(super) read_bytes: u64,
     pub(super) unmerged_runs: usize,
@@ -69,7 +69,7 @@ pub(super) struct Limits {
 
 impl Limits {
     pub(super) fn new(settings: &Settings, storage: Storage) -> Limits {
-        let slots = settings.threads().rewrite.max(2);
+        let concurrent_jobs = settings.threads().rewrite.max(2);
         Limits {
             storage,
             tail: TailBound {
@@ -82,8 +82,8 @@ impl Limits {
                 .min(settings.run_max_bytes / 4)
                 .min(2 * storage.segment_bytes.max(1 << 20)),
             flush_bytes: settings.rewrite_buffer.saturating_mul(2),
-            slots,
-            read_bytes: settings.rewrite_buffer / slots as u64,
+            concurrent_jobs,
+            read_bytes: settings.rewrite_buffer / concurrent_jobs as u64,
             unmerged_runs: settings.runs_max,
         }
     }

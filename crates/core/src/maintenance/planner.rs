@@ -218,7 +218,7 @@ impl Planner {
         self.next_poll = context.next_poll;
         if let Some((lane, job)) = planned {
             actions.push(Action::Start(Box::new(self.start(shard, &conditions, lane, job))));
-            // Another slot may be free.
+            // There may be room for another job.
             self.next_poll = now;
         }
     }

@@ -30,12 +30,29 @@ impl Tail {
     }
 }
 
+/// How full the tail is, in thousandths of its bound.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TailFill(pub u64);
+
+impl TailFill {
+    /// Above this, a running flush is behind. That of a busy log begins at a quarter.
+    pub const BEHIND: TailFill = TailFill(375);
+    /// Above this, a flush is due however quiet the log is.
+    pub const HALF: TailFill = TailFill(500);
+    /// Above this, a flush uses several threads and never pauses.
+    pub const HURRIED: TailFill = TailFill(625);
+    /// From this on, producers are throttled.
+    pub const THROTTLED: TailFill = TailFill(750);
+    /// Producers wait.
+    pub const FULL: TailFill = TailFill(1000);
+}
+
 impl TailBound {
-    /// How full the tail is, in thousandths of the bound.
+    /// The larger of the shares of bytes and of batches.
     #[inline]
-    pub fn level(&self, tail: Tail) -> u64 {
+    pub fn fill(&self, tail: Tail) -> TailFill {
         let of = |part: u64, whole: u64| part.saturating_mul(1000) / whole.max(1);
-        of(tail.bytes, self.bytes).max(of(tail.batches, self.batches))
+        TailFill(of(tail.bytes, self.bytes).max(of(tail.batches, self.batches)))
     }
 
     /// Whether so much more stays within the bound. A request that is larger than the bound itself is accepted into an
@@ -54,8 +71,8 @@ mod tests {
     #[test]
     fn the_level_is_that_of_what_is_fuller() {
         let bound = TailBound { bytes: 1000, batches: 100 };
-        assert_eq!(bound.level(Tail { bytes: 500, batches: 10 }), 500);
-        assert_eq!(bound.level(Tail { bytes: 500, batches: 80 }), 800);
+        assert_eq!(bound.fill(Tail { bytes: 500, batches: 10 }), TailFill(500));
+        assert_eq!(bound.fill(Tail { bytes: 500, batches: 80 }), TailFill(800));
         assert!(bound.takes(Tail { bytes: 900, batches: 99 }, Tail { bytes: 100, batches: 1 }));
         assert!(!bound.takes(Tail { bytes: 900, batches: 99 }, Tail { bytes: 101, batches: 1 }));
         assert!(!bound.takes(Tail { bytes: 900, batches: 99 }, Tail { bytes: 1, batches: 2 }));

@@ -135,8 +135,8 @@ impl Host {
     }
 
     /// How full the tail is, in thousandths. Producers are throttled above 750.
-    pub(crate) fn tail_level(&self) -> u64 {
-        self.planner.tail_bound().level(Tail::of(self.shard.partitions(), self.conditions.end))
+    pub(crate) fn tail_fill(&self) -> u64 {
+        self.planner.tail_bound().fill(Tail::of(self.shard.partitions(), self.conditions.end)).0
     }
 
     pub(crate) fn create(&mut self, topic: u8, partitions: i32, configs: &[(&str, &str)]) {

@@ -81,7 +81,7 @@ impl Case {
         let bytes_per_day = self.retained_bytes * 100 / self.retained_share(DAYS);
         let step = ((32 * MIB * DAY as u64 / bytes_per_day) as i64).min(15 * MINUTE);
         let mut batches = vec![0; self.topics.len()];
-        let mut highest_level = 0;
+        let mut highest_fill = 0;
         for elapsed in (step..=self.days * DAY).step_by(step as usize) {
             let percent = (bytes_per_day as f64 * elapsed as f64 / DAY as f64 / 100.0) as u64;
             let mut arrivals = Vec::new();
@@ -96,7 +96,7 @@ impl Case {
                 let next = SplitMix64::mix(host.produced_bytes) as usize % arrivals.len();
                 host.produce(arrivals.swap_remove(next), self.batch_bytes);
             }
-            highest_level = highest_level.max(host.tail_level());
+            highest_fill = highest_fill.max(host.tail_fill());
             let is_due = |interval: i64| elapsed % interval < step;
             if is_due(MINUTE / 2) {
                 for partition in 0..self.partitions_of(self.topics.last().unwrap()) {
@@ -118,13 +118,13 @@ impl Case {
             host.pass(step);
             host.holes.clear();
         }
-        highest_level
+        highest_fill
     }
 
     fn check(&self) -> Cost {
         let new_host = if self.adopts { Host::adopting } else { Host::new };
         let mut host = new_host(self.storage, &[("log.cleaner.backoff.ms", "600000")]);
-        let highest_level = self.simulate(&mut host);
+        let highest_fill = self.simulate(&mut host);
         let per_byte = |bytes: u64| bytes as f64 / host.produced_bytes as f64;
         let [flush, merge, compaction, reclaim, erasure] =
             JobKind::ALL.map(|kind| per_byte(host.written(kind)));
@@ -165,7 +165,7 @@ impl Case {
             host.parts(),
             cost.index_bytes as f64 / MIB as f64,
             cost.snapshot_bytes as f64 / MIB as f64,
-            highest_level / 10,
+            highest_fill / 10,
         );
         let expected = self.retained_bytes * self.retained_share(self.days) / self.retained_share(DAYS);
         assert!((expected..expected * 5 / 4).contains(&retained), "{retained} bytes retained");
@@ -173,7 +173,7 @@ impl Case {
         assert!(written <= 4.0 && (merge > 0.0 || adopted().count() > 0) && compaction > 0.0);
         assert!(flush_read < 1.02, "flushes read {flush_read} bytes per byte");
         assert!(job.bytes <= GIB && job.parts <= MAX_JOB_PARTS && job.requests <= MAX_JOB_REQUESTS);
-        assert!(highest_level < 1000, "producers would have waited");
+        assert!(highest_fill < 1000, "producers would have waited");
         assert!(debt < retained / 10, "{debt} bytes of debt");
         cost
     }

@@ -64,7 +64,7 @@ fn a_few_data_objects_neither_delay_nor_enlarge_the_flushes_of_a_busy_log() {
         let before = host.written(Flush);
         host.pass(50);
         largest = largest.max((host.written(Flush) - before) / MIB);
-        levels.push(host.tail_level());
+        levels.push(host.tail_fill());
     }
     assert!((60..70).contains(&largest), "a flush took {largest} MiB instead of two buffers");
     let fullest = *levels[500..].iter().max().unwrap();

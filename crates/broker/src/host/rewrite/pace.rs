@@ -2,6 +2,7 @@
 //! to both.
 
 use super::error::JobError;
+use ottla_core::maintenance::TailFill;
 use ottla_store::{DiskBudget, IoBackoff, LogReader};
 use ottla_types::Millis;
 use std::sync::Arc;
@@ -14,10 +15,6 @@ const STEP: u64 = 1 << 20;
 const LONGEST: Duration = Duration::from_millis(64);
 /// With a bucket: the least pause of other jobs while the flush is hurried. They slow down to 100 MB/s at most.
 const PAUSE_FOR_FLUSH: Duration = Duration::from_millis(10);
-/// Above this level of the tail, in thousandths, a running flush is behind. That of a busy log begins at 250.
-const BEHIND_LEVEL: u64 = 375;
-/// Above this level, a flush uses several threads and never pauses. Throttling begins at 750.
-const HURRY_LEVEL: u64 = 625;
 /// A flush that stays behind for this long faces more than the disk can take. Preferring it any longer would only
 /// admit more records while the other jobs' work piles up.
 const MAX_PREFERENCE: Millis = Millis(60_000);
@@ -78,11 +75,11 @@ impl Pace {
         self.hurried.store(hurried, Relaxed);
     }
 
-    /// Adapts the pace to the level of the tail, in thousandths of its limit.
-    pub(super) fn follow_tail(&mut self, now: Millis, level: u64, is_flushing: bool) {
-        self.set_hurried(level > HURRY_LEVEL);
+    /// Adapts the pace to how full the tail is.
+    pub(super) fn follow_tail(&mut self, now: Millis, fill: TailFill, is_flushing: bool) {
+        self.set_hurried(fill > TailFill::HURRIED);
         let was_active = self.preference.is_active;
-        self.preference.update(now, level, is_flushing);
+        self.preference.update(now, fill, is_flushing);
         if self.preference.is_active != was_active {
             self.prefer_flush(self.preference.is_active);
         }
@@ -183,8 +180,8 @@ struct FlushPreference {
 }
 
 impl FlushPreference {
-    fn update(&mut self, now: Millis, level: u64, is_flushing: bool) {
-        if level <= BEHIND_LEVEL {
+    fn update(&mut self, now: Millis, fill: TailFill, is_flushing: bool) {
+        if fill <= TailFill::BEHIND {
             self.behind_since = None;
         } else if is_flushing {
             self.behind_since.get_or_insert(now);
@@ -201,7 +198,7 @@ mod tests {
     #[test]
     fn a_flush_is_preferred_for_the_first_minute_in_which_it_is_behind() {
         let mut preference = FlushPreference::default();
-        for (seconds, level, is_flushing, expected, situation) in [
+        for (seconds, fill, is_flushing, expected, situation) in [
             (0, 300, true, false, "it keeps up"),
             (1, 450, false, false, "a quiet log is not due yet"),
             (100, 500, true, true, "it begins late"),
@@ -211,7 +208,7 @@ mod tests {
             (170, 300, true, false, "it has caught up"),
             (171, 400, true, true, "behind again"),
         ] {
-            preference.update(Millis(seconds * 1000), level, is_flushing);
+            preference.update(Millis(seconds * 1000), TailFill(fill), is_flushing);
             assert_eq!(preference.is_active, expected, "{situation}");
         }
     }
