@@ -1,4 +1,4 @@
-//! `cargo xtask false-alarms`: offers the search of [`false_alarms`] to the witnesses, and runs its positive control.
+//! `cargo xtask false-alarms`: offers the search of [`false_alarms`] to the ecosystem checks, and runs its positive control.
 
 use crate::e2e::clients;
 use crate::eos::broker::Broker;
@@ -19,7 +19,7 @@ pub enum Action {
         /// The log files.
         logs: Vec<PathBuf>,
     },
-    /// Provoke a warning in brokers that start as in `eos`, `streams` and the witnesses, and require the search to
+    /// Provoke a warning in brokers that start as in `eos`, `streams` and the ecosystem checks, and require the search to
     /// find it.
     Control,
 }
@@ -33,9 +33,9 @@ pub(crate) fn run(action: &Action) -> Result<(), String> {
         Action::Control => {
             let binary = launch::ottla::build()?;
             control_kill_tests(&binary)?;
-            let witnesses = process::root().join(".ci/witnesses");
+            let runner = process::root().join(".ci/ecosystem");
             let words =
-                [witnesses.as_os_str(), "--binary".as_ref(), binary.as_os_str(), "false-alarms".as_ref()];
+                [runner.as_os_str(), "--binary".as_ref(), binary.as_os_str(), "false-alarms".as_ref()];
             process::run(Path::new("."), &words)
         }
     }

@@ -1,5 +1,5 @@
 //! `cargo xtask import`: imports from Apache Kafka, and lets stock clients compare the copy with its source. The cases
-//! are in e2e/witnesses/imports.
+//! are in e2e/ecosystem/imports.
 
 use crate::{launch, process};
 use std::os::unix::process::CommandExt;
@@ -18,10 +18,10 @@ pub struct Options {
     seed: Option<u32>,
 }
 
-/// Replaces this process by the runner of the witnesses, which ends its brokers when it receives a signal.
+/// Replaces this process by the runner of the ecosystem checks, which ends its brokers when it receives a signal.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     let is_selected = |case: &&str| options.cases.is_empty() || options.cases.iter().any(|name| name == case);
-    let mut command = Command::new(process::root().join(".ci/witnesses"));
+    let mut command = Command::new(process::root().join(".ci/ecosystem"));
     command.arg("--binary").arg(launch::ottla::build()?);
     command.args(options.seed.map(|seed| format!("--seed={seed}")));
     command.args(CASES.into_iter().filter(is_selected).map(|case| format!("import-{case}")));

@@ -102,8 +102,7 @@ async fn the_command_and_the_console_agree_on_lag() {
     broker.out("group reset uncommitted -t t --to 11 --create", "");
 
     let response = crate::security::world::http_get(&broker.0, "/api/v1/groups");
-    let console: serde_json::Value =
-        serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+    let console: serde_json::Value = serde_json::from_str(&response.body).unwrap();
     for groups in [&broker.json("group list"), &console["groups"]] {
         let figures =
             [0, 1, 2].map(|row| ["lag", "held_back"].map(|name| groups[row][name].as_i64().unwrap_or(0)));

@@ -253,7 +253,7 @@ async fn a_transaction_without_an_owner_is_ended_with_a_marker() {
     assert_eq!(broker.column("topic offsets t", "stable"), "2");
 }
 
-/// Kafka refuses to create a topic with an unknown key. e2e/witnesses/moving_back.py runs the same properties.
+/// Kafka refuses to create a topic with an unknown key. e2e/ecosystem/moving_back.py runs the same properties.
 #[test]
 fn the_guide_keeps_mirror_maker_from_copying_keys_that_kafka_lacks() {
     let guide = include_str!("../../../../docs/guide/migrating.md");

@@ -235,7 +235,7 @@ fn acls_are_added_filtered_and_deleted() {
 #[test]
 fn a_broker_without_an_authorizer_says_so_and_shows_the_other_pages() {
     let broker = Broker::in_memory().http("127.0.0.1:0").start().unwrap();
-    let page = |path| crate::security::world::http_get(&broker, path);
+    let page = |path| crate::security::world::http_get(&broker, path).body;
     assert!(page("/acls").contains("has no authorizer") && !page("/acls").contains("Add ACL"));
     assert!(page("/api/v1/acls").contains("\"has_authorizer\": false"));
     assert!(page("/quotas").contains("Set quota") && page("/users").contains("Add user"));

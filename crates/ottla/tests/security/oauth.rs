@@ -246,10 +246,10 @@ fn s_163_a_broker_without_keys_is_not_ready_and_refuses_no_token() {
     let broker =
         builder.set("ottla.sasl.oauthbearer.jwks.ca.location", ca.to_str().unwrap()).start().unwrap();
     let ready = http_get(&broker, "/ready");
-    assert!(ready.contains(" 503 ") && ready.contains("signing keys"), "{ready}");
+    assert!(ready.status == 503 && ready.body.contains("signing keys"), "{ready:?}");
     assert_eq!(verdict(broker.address(), &issuer.token("alice", 600)), None);
     *keys.lock().unwrap() = issuer.keys();
-    wait_until(|| http_get(&broker, "/ready").contains(" 200 "));
+    wait_until(|| http_get(&broker, "/ready").status == 200);
     assert_eq!(verdict(broker.address(), &issuer.token("alice", 600)), Some(true));
 }
 

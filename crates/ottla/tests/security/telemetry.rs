@@ -87,8 +87,8 @@ fn a_67_gauges_are_replaced_deltas_are_added_and_the_connection_names_the_client
         [Some(1.5), Some(8.0), None]
     );
     assert_eq!(metric(&broker, "ottla_client_points_dropped_total"), Some(2.0));
-    assert!(http_get(&broker, "/clients").contains(&format!("/client?id={id}")));
-    let page = http_get(&broker, &format!("/client?id={id}"));
+    assert!(http_get(&broker, "/clients").body.contains(&format!("/client?id={id}")));
+    let page = http_get(&broker, &format!("/client?id={id}")).body;
     assert!(page.contains("app.gauge") && !page.contains("<b>"), "{page}");
 }
 

@@ -1,1 +1,0 @@
-"""What the witnesses share: packages, processes, brokers, and an independent client that checks their output."""
