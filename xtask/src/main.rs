@@ -11,11 +11,10 @@ mod apis;
 mod grouped_help;
 mod rules;
 mod schemas;
-mod tidy;
 
 /// The commands by task, as the help lists them.
 const GROUPS: &[Group] = &[
-    ("Check the repository", &["tidy", "schemas", "apis", "rules"]),
+    ("Check the repository", &["schemas", "apis", "rules"]),
     (
         "Compare with Apache Kafka",
         &["conformance", "settings", "logins", "tls", "compaction", "tools", "import"],
@@ -31,8 +30,6 @@ const GROUPS: &[Group] = &[
 /// `cargo xtask`: the chores of the repository.
 #[derive(Parser)]
 enum Chore {
-    /// Check style, links, and the dependencies between crates and between modules.
-    Tidy(tidy::Options),
     /// Import or check the facts of Kafka's messages.
     #[command(subcommand)]
     Schemas(schemas::Schemas),
@@ -52,7 +49,6 @@ fn main() -> ExitCode {
     let matches = group_subcommands(Chore::command(), GROUPS).get_matches();
     let chore = Chore::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let outcome = match chore {
-        Chore::Tidy(options) => tidy::run(&options),
         Chore::Schemas(what) => schemas::run(&what),
         Chore::Apis(options) => apis::run(&options),
         Chore::Rules(options) => rules::run(&options),

@@ -1,5 +1,5 @@
-//! The rules of style and structure, checked: `cargo xtask tidy`. The allowed dependencies and the order of modules
-//! are in xtask/tidy.toml.
+//! The rules of style and structure, checked: `cargo tidy`. The allowed dependencies and the order of modules
+//! are in xtask/tidy.toml. It must not know any other crate, so that it is quick to compile.
 
 mod assertions;
 mod budgets;
@@ -15,14 +15,16 @@ mod test_files;
 mod text;
 mod width;
 
+use clap::Parser;
 use serde::Deserialize;
 use source::Source;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
-/// Options of `cargo xtask tidy`.
-#[derive(clap::Args)]
-pub(crate) struct Options {
+/// Check style, links, and the dependencies between crates and between modules.
+#[derive(Parser)]
+struct Options {
     /// Print the levels of the modules of one crate instead, with the references inside each circle
     #[arg(long, value_name = "CRATE")]
     modules: Option<String>,
@@ -56,8 +58,18 @@ struct Finding {
     what: String,
 }
 
+fn main() -> ExitCode {
+    match run(&Options::parse()) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(message) => {
+            eprintln!("{message}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
 /// Runs every check, prints each finding, and fails if there is any.
-pub(crate) fn run(options: &Options) -> Result<(), String> {
+fn run(options: &Options) -> Result<(), String> {
     let root = root()?;
     let lists =
         std::fs::read_to_string(root.join("xtask/tidy.toml")).map_err(|e| format!("xtask/tidy.toml: {e}"))?;
@@ -93,7 +105,10 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
 
 fn root() -> Result<PathBuf, String> {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    here.parent().map(Path::to_path_buf).ok_or_else(|| "xtask has no parent folder".to_owned())
+    here.ancestors()
+        .nth(2)
+        .map(Path::to_path_buf)
+        .ok_or_else(|| "tidy is not inside the repository".to_owned())
 }
 
 /// The files git knows, relative to the root, sorted.
