@@ -74,13 +74,36 @@ impl Program {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    pub(crate) fn serve(&self, storage: &[String], settings: &[&str]) -> Server {
+    pub(crate) fn serve_command(&self, storage: &[String], settings: &[&str]) -> Command {
         let mut command = self.command();
         command.args(["serve", "--http=127.0.0.1:0", "--log=warn", "--trace"]).args(storage);
         command.args(
             SETTINGS.iter().chain(&self.settings).chain(settings).map(|setting| format!("--set={setting}")),
         );
-        let process = BrokerProcess::start(&mut command);
+        command
+    }
+
+    /// Runs `ottla cluster level` with these arguments, and returns the level afterwards.
+    pub(crate) fn level(&self, server: &Server, arguments: &[&str]) -> i64 {
+        let password = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&password, "admin").unwrap();
+        let address = format!("--bootstrap-server={}", server.address);
+        let password_file = format!("--sasl-password-file={}", password.path().display());
+        let command = [
+            "cluster",
+            "level",
+            "--json",
+            &address,
+            "--sasl-mechanism=PLAIN",
+            "--sasl-user=admin",
+            &password_file,
+        ];
+        let output = self.output(&[&command, arguments].concat());
+        serde_json::from_str::<serde_json::Value>(&output).unwrap()["level"].as_i64().unwrap()
+    }
+
+    pub(crate) fn serve(&self, storage: &[String], settings: &[&str]) -> Server {
+        let process = BrokerProcess::start(&mut self.serve_command(storage, settings));
         let http = process.address_after("http://").parse().unwrap();
         Server { address: process.address(), http, _process: process }
     }

@@ -5,6 +5,7 @@ use crate::compatibility::fixture::{self, Medium, Storage};
 use crate::compatibility::program::{HISTORY, Program};
 use crate::compatibility::session::Session;
 use crate::compatibility::{files, wait_for};
+use ottla_core::nodes::BASE_LEVEL;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -21,6 +22,9 @@ pub(crate) fn replay_on(storage: &Storage, medium: Medium, fixture: &str) {
     program.settings.extend(answers.contains("ottla.undelete.id").then_some(HISTORY));
     for life in lives {
         let server = storage.serve(&program, &[]);
+        if matches!(storage, Storage::Bucket(_)) {
+            assert!(program.level(&server, &[]) >= BASE_LEVEL.into(), "{fixture}");
+        }
         let mut session = Session::log_in(&server);
         for exchange in life.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()) {
             // On a slow machine, a Fetch reaches its time limit and returns only the first batches.
@@ -57,6 +61,27 @@ fn every_stored_folder_opens_whole_and_takes_more() {
 #[test]
 fn every_stored_bucket_opens_whole_and_takes_more() {
     fixture::names(Medium::Bucket).iter().for_each(|fixture| replay(Medium::Bucket, fixture));
+}
+
+#[test]
+#[ignore = "needs version 0.1.1 as RELEASED_BINARY"]
+fn a_node_joins_a_running_cluster_of_the_release_only_after_its_level_is_raised() {
+    let storage = Storage::of_fixture(Medium::Bucket, "35e159a4-level-2");
+    let (released, program) = (Program::released(), Program::of_this_build());
+    let leader = storage.serve(&released, &[]);
+    let refusal = program.serve_command(&storage.flags(), &[]).output().unwrap();
+    let said = String::from_utf8_lossy(&refusal.stderr);
+    assert!(!refusal.status.success() && said.contains("run `ottla cluster level 11`"), "{said}");
+    assert_eq!(program.level(&leader, &[]), 2);
+
+    // The fixture's killed nodes count as live for a while.
+    let mut session = Session::log_in(&leader);
+    wait_for("their departure", || {
+        session.call("DescribeCluster", 0, &serde_json::json!({}))["brokers"][1].is_null()
+    });
+    assert_eq!(program.level(&leader, &["11"]), 11);
+    let replica = program.serve(&storage.flags(), &[]);
+    assert_eq!(replica.metric("ottla_is_leader"), Some(0.0));
 }
 
 #[test]

@@ -221,7 +221,7 @@ fn write_state(storage: &Storage, program: &Program, player: &mut Player, level:
         wait_for("the departure of earlier nodes", || {
             session.call("DescribeCluster", 0, &json!({}))["brokers"][1].is_null()
         });
-        raise_level(program, &server, level);
+        program.level(&server, &[level]);
         program.serve(&storage.flags(), &[])
     });
     let mut producer = replica.as_ref().map(Session::log_in);
@@ -232,20 +232,6 @@ fn highest_level(program: &Program) -> String {
     let keys: Value =
         serde_json::from_str(&program.output(&["config", "ottla.cluster.level.max", "--json"])).unwrap();
     keys[0]["default"].as_str().unwrap().to_owned()
-}
-
-fn raise_level(program: &Program, server: &Server, level: &str) {
-    let password = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(&password, "admin").unwrap();
-    program.output(&[
-        "cluster",
-        "level",
-        level,
-        &format!("--bootstrap-server={}", server.address),
-        "--sasl-mechanism=PLAIN",
-        "--sasl-user=admin",
-        &format!("--sasl-password-file={}", password.path().display()),
-    ]);
 }
 
 /// What the writing version answers on its own data, at the true time. `later` has the sections that not every
