@@ -58,10 +58,8 @@ mod waiting;
 mod watch;
 mod witness_feed;
 
-use cluster_view::ClusterView;
 pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
-use live_state::LiveState;
 pub(crate) use replica::Replica;
 pub(crate) use rewrite::{Delegation, JobAssignment, JobOutcome, Workers, run_for_leader};
 pub(crate) use space::is_disk_full;
@@ -94,7 +92,9 @@ pub use watch::{Watch, Watchers};
 
 use crate::Metrics;
 use crate::observe::trace::{Notes, Stage};
+use cluster_view::ClusterView;
 use leader::Leader;
+use live_state::LiveState;
 use ottla_core::config::ThreadPlan;
 use ottla_core::maintenance::JobId;
 use ottla_core::partitions::{Produce, ProduceReply};

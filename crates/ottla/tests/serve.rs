@@ -92,5 +92,9 @@ fn the_lines_of_a_start_have_their_modules_as_targets() {
         .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap()["target"].clone())
         .collect();
     targets.dedup();
-    assert_eq!(targets, ["ottla_cli::serve::resources", "ottla_node::storage", "ottla_cli::serve"], "{log}");
+    assert_eq!(
+        targets,
+        ["ottla_cli::serve::resources", "ottla_node::storage", "ottla_cli::serve::roles"],
+        "{log}"
+    );
 }

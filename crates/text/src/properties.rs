@@ -21,8 +21,8 @@ pub fn read_properties(source: &str, bytes: &[u8]) -> Result<BTreeMap<String, St
 /// backslash begins an escape or continues the line.
 ///
 /// # Errors
-/// A `\u` escape is malformed, or is half of a surrogate pair; or an entry has U+FFFD from [`decode_lossy`]. The message
-/// names `source` and the line.
+/// A `\u` escape is malformed, or is half of a surrogate pair; or an entry has U+FFFD from [`decode_lossy`]. The
+/// message names `source` and the line.
 pub fn parse_properties(source: &str, text: &str) -> Result<BTreeMap<String, String>, TextError> {
     let entry = |(number, line): (usize, String)| {
         if line.contains(char::REPLACEMENT_CHARACTER) {

@@ -1,5 +1,5 @@
-//! A broker must not warn about the correct applications of the kill tests and the ecosystem checks. `cargo xtask false-alarms
-//! control` proves that this search finds a real warning.
+//! A broker must not warn about the correct applications of the kill tests and the ecosystem checks. `cargo xtask
+//! false-alarms control` proves that this search finds a real warning.
 
 use std::path::{Path, PathBuf};
 

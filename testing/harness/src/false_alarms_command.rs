@@ -1,4 +1,5 @@
-//! `cargo xtask false-alarms`: offers the search of [`false_alarms`] to the ecosystem checks, and runs its positive control.
+//! `cargo xtask false-alarms`: offers the search of [`false_alarms`] to the ecosystem checks, and runs its positive
+//! control.
 
 use crate::e2e::clients;
 use crate::eos::broker::Broker;
@@ -19,8 +20,8 @@ pub enum Action {
         /// The log files.
         logs: Vec<PathBuf>,
     },
-    /// Provoke a warning in brokers that start as in `eos`, `streams` and the ecosystem checks, and require the search to
-    /// find it.
+    /// Provoke a warning in brokers that start as in `eos`, `streams` and the ecosystem checks, and require the search
+    /// to find it.
     Control,
 }
 

@@ -60,7 +60,8 @@ impl Link {
 }
 
 /// Relays connections to `server` until the process ends, and returns its own address on 127.0.0.1. Each connection
-/// gets a hook from `new_hook`, which runs before each chunk is passed on. While the server is away, clients are closed.
+/// gets a hook from `new_hook`, which runs before each chunk is passed on. While the server is away, clients are
+/// closed.
 ///
 /// # Errors
 /// The system has no free port.

@@ -79,7 +79,7 @@ async fn a_closed_connection_leaves_one_line_with_peer_field_and_byte() {
 
 #[cfg(feature = "tls")]
 #[test]
-fn loggers_keep_their_names_wherever_their_modules_are() {
+fn a_listener_warns_of_the_settings_that_it_ignores() {
     let log = Log::default();
     let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(log.clone()).finish();
     let _guard = tracing::subscriber::set_default(subscriber);
@@ -94,7 +94,7 @@ fn loggers_keep_their_names_wherever_their_modules_are() {
     // It has no keystore, which is found after the warnings.
     listener.serve(&settings, ([127, 0, 0, 1], 1).into()).unwrap_err();
     let lines = log.lines();
-    assert!(lines[0].contains(" ottla_broker::security::listeners: GSSAPI"), "{lines:?}");
+    assert!(lines[0].contains(" ottla_broker::security::listeners::sasl: GSSAPI"), "{lines:?}");
     assert!(lines[1].contains(" ottla_broker::security::tls: on a SASL listener"), "{lines:?}");
 }
 

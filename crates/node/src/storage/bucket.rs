@@ -63,7 +63,7 @@ fn client_with_wal(url: &str, config: &Config, access: Access) -> Result<Client,
     let client = attach_wal(&bucket, wal.as_deref(), access).map_err(failed)?;
     // An archive belongs to its directory, whose own marks say whether it is a copy.
     if config.is_cluster() {
-        check_home(&bucket).map_err(failed)?;
+        check_home(&client).map_err(failed)?;
     }
     Ok(client)
 }

@@ -104,7 +104,7 @@ fn c_53_a_bucket_that_another_program_has_copied_is_served_only_once_it_is_decla
 
     let refusal = world.refusal("--bucket s3://events/copy");
     assert!(refusal.contains(r#"a copy of "s3://events/log""#), "{refusal}");
-    let advice = Vec::from_iter(refusal.split('`').skip(1).step_by(2));
+    let advice = Vec::from_iter(refusal.lines().last().unwrap().split('`').skip(1).step_by(2));
     let [promote, restore, import] = advice[..] else { panic!("{refusal}") };
     world.shell(&format!("{restore}; {import} DIRECTORY --bucket s3://events/staging"));
     assert_eq!(records(&world, &world.serve("--bucket s3://events/staging")), "kept\n");

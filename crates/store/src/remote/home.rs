@@ -2,6 +2,7 @@
 //! of the original (C-53).
 
 use super::create_once::create_or_read;
+use super::identity::{BucketIdentity, Usage};
 use crate::error::OpenError;
 use ottla_bucket::Client;
 
@@ -10,11 +11,13 @@ const KEY: &str = "url";
 /// Checks that the bucket is where its cluster last ran. A bucket without a recorded URL gets its present one.
 ///
 /// # Errors
-/// The bucket fails, or is a copy.
+/// The bucket fails, is a copy, or has an unfinished import.
 pub fn check_home(bucket: &Client) -> Result<(), OpenError> {
     let url = home_url(bucket);
     let recorded = match bucket.retry(|bucket| bucket.get(KEY, None))? {
         Some(recorded) => recorded,
+        // A start that is about to be refused must leave the bucket as it is.
+        None if BucketIdentity::read(bucket)?.is_some_and(|found| found.usage != Usage::Log) => return Ok(()),
         None => create_or_read(bucket, KEY, &url.to_owned().into())?,
     };
     if recorded == url {
@@ -29,7 +32,7 @@ pub fn check_home(bucket: &Client) -> Result<(), OpenError> {
 /// # Errors
 /// The bucket fails, or has no cluster.
 pub fn declare_moved(bucket: &Client) -> Result<(), OpenError> {
-    super::BucketIdentity::of_cluster(bucket)?;
+    BucketIdentity::of_cluster(bucket)?;
     bucket.retry(|bucket| bucket.delete(&[KEY.to_owned()]))?;
     check_home(bucket)
 }
