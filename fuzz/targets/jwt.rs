@@ -41,7 +41,8 @@ fn claims(data: &[u8]) {
     assert!(verify(&token, &KEYS, &TokenRules::default(), NOW).is_err());
     let Ok(accepted) = verify_unsecured(&token, &TokenRules::default(), NOW) else { return };
     let claims: Value = serde_json::from_slice(data).unwrap();
-    assert_eq!(accepted.subject, claims["sub"].as_str().unwrap().trim_ascii());
+    // Java's `String.trim` also removes control characters.
+    assert_eq!(accepted.subject, claims["sub"].as_str().unwrap().trim_matches(|c| c <= ' '));
     assert!(!accepted.subject.is_empty());
     assert!(NOW < accepted.expires && accepted.expires <= claims["exp"].as_f64().unwrap().min(1e12));
 }
