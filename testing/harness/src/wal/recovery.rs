@@ -135,7 +135,7 @@ fn start_on_prefix(case: &Case, prefix: &str, wal: Option<String>) -> Result<Nod
     Ok(node)
 }
 
-/// The bucket is that of a version without bundles, and its tables are not loaded.
+/// The bucket is that of a version without bundles, and its tables are only loaded after the refusals.
 pub(super) fn older_bucket(case: &mut Case) -> Result<(), String> {
     let url = case.pair.url();
     stored::load_bucket(case, "format-0-runs")?;
@@ -146,7 +146,9 @@ pub(super) fn older_bucket(case: &mut Case) -> Result<(), String> {
     for command in [restore, recover] {
         expect_error(command, "version 0.1.1 recovers what remains")?;
     }
-    expect_kept(case, before)
+    expect_kept(case, before)?;
+    stored::load(case, "format-0-runs")?;
+    case.start()
 }
 
 /// The broker then becomes a cluster, as after the loss of a bucket.
