@@ -80,15 +80,8 @@ pub enum OpenError {
         folder: String,
     },
     /// Another program has copied the bucket of a cluster.
-    #[error(
-        "this bucket is a copy of {original:?}, and Ottla must know what became of the original. If all of its \
-         nodes were stopped before the copy and will never run again, run `ottla promote {copy} --moved`. \
-         Otherwise, run `ottla restore {copy} DIRECTORY`, and `ottla import folder` into a new bucket",
-        copy = shell_word(url)
-    )]
+    #[error("this bucket is a copy of {original:?}, and Ottla must know what became of the original")]
     CopiedBucket {
-        /// The copy.
-        url: String,
         /// The URL that the copy has recorded.
         original: String,
     },

@@ -29,6 +29,6 @@ pub use error::TextError;
 pub use indent::{JsonPiece, indent_json};
 pub use json::unescape_json;
 pub use properties::{parse_properties, parse_property_value, read_properties};
-pub use shell::shell_word;
+pub use shell::{shell_flag, shell_word};
 pub use stream::Utf8Reader;
 pub use whole::{decode, decode_lossy, first_line, has_bom};

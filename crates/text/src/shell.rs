@@ -10,6 +10,11 @@ pub fn shell_word(text: impl Display) -> String {
     quoted.expect("only a forbidden NUL makes quoting fail").into_owned()
 }
 
+/// A flag with its quoted value, after a blank, for a suggested command. It is empty if there is no value.
+pub fn shell_flag(name: &str, value: Option<&str>) -> String {
+    value.map(|value| format!(" --{name} {}", shell_word(value))).unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::shell_word;

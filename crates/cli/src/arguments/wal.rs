@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use ottla_bucket::{Client, WalStore};
 use ottla_node::Config;
 use ottla_store::WalAccess;
-use ottla_text::shell_word;
+use ottla_text::shell_flag;
 
 #[derive(clap::Args, Clone, Debug, Default)]
 pub(crate) struct WalFlags {
@@ -52,11 +52,7 @@ impl WalFlags {
 
     /// The flags for a shell, each after a blank.
     pub(crate) fn text(&self) -> String {
-        let flags = [("wal", self.url()), ("wal-endpoint", self.wal_endpoint.as_deref())];
-        flags
-            .iter()
-            .filter_map(|(name, value)| Some(format!(" --{name} {}", shell_word((*value)?))))
-            .collect()
+        shell_flag("wal", self.url()) + &shell_flag("wal-endpoint", self.wal_endpoint.as_deref())
     }
 }
 

@@ -15,7 +15,7 @@ use ottla_core::nodes::MAX_LEVEL;
 use ottla_core::{FencedClients, RecordPosition, Shard};
 use ottla_disk_format::run::RunRow;
 use ottla_store::{BucketImport, DiskMedium, OpenError, Origin, StoppedLog, WalAccess};
-use ottla_text::shell_word;
+use ottla_text::{shell_flag, shell_word};
 use ottla_types::Millis;
 use ottla_types::record::{LevelRaised, LogRecord, SnapshotUnit, TransactionRecord};
 use serde::Serialize;
@@ -162,12 +162,10 @@ impl ImportFolder {
         if let Some(fenced) = fenced {
             out.line(format!("the source may lack the latest writes: {}", fenced::report(fenced)))?;
         }
-        let endpoint =
-            self.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {}", shell_word(url)));
         Ok(out.line(format!(
             "start each node with the broker's settings and: ottla serve --bucket {}{}{}",
             shell_word(&self.bucket),
-            endpoint.unwrap_or_default(),
+            shell_flag("bucket-endpoint", self.bucket_endpoint.as_deref()),
             self.wal.text()
         ))?)
     }

@@ -4,7 +4,7 @@ use super::bucket::client;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use ottla_store::DiskMedium;
-use ottla_text::shell_word;
+use ottla_text::{shell_flag, shell_word};
 use serde_json::json;
 use std::path::Path;
 
@@ -61,14 +61,17 @@ impl Promote {
 
     /// The objects of a running cluster were copied at different times, and only a restore verifies that they fit.
     fn promote_bucket(&self) -> Result<(), Failure> {
+        let endpoint = self.bucket_endpoint.as_deref();
+        let restore = format!(
+            "To use a copy that may lack the original's last writes, run `ottla restore {} DIRECTORY --promote{}`, and \
+             `ottla import folder` into a new bucket.",
+            shell_word(&self.place),
+            shell_flag("bucket-endpoint", endpoint)
+        );
         if !self.moved {
-            return Err(Failure::usage("a bucket can only be promoted with --moved").remedy(format!(
-                "If the copy may lack the original's last writes, run `ottla restore {} DIRECTORY --promote`, and \
-                 `ottla import folder` into a new bucket.",
-                shell_word(&self.place)
-            )));
+            return Err(Failure::usage("a bucket can only be promoted with --moved").remedy(restore));
         }
-        let bucket = client(&self.place, self.bucket_endpoint.as_deref())?;
+        let bucket = client(&self.place, endpoint)?;
         ottla_store::declare_moved(&bucket)
             .map_err(|error| Failure::new(error.to_string()).within(&self.place))
     }

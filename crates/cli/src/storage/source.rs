@@ -8,7 +8,7 @@ use crate::output::terminal::say;
 use ottla_broker::host::{RestorePoint, TimelineError};
 use ottla_bucket::Client;
 use ottla_store::{DiskMedium, HistoryReader, LogSource, NO_BUNDLES, WalAccess, has_wal, remaining_log};
-use ottla_text::shell_word;
+use ottla_text::{shell_flag, shell_word};
 use ottla_types::Millis;
 use ottla_types::record::LogRecord;
 use std::path::Path;
@@ -56,9 +56,17 @@ impl Source {
 
     /// The flags of `ottla serve` that make the bucket its archive, each after a blank.
     pub(super) fn archive_flags(&self) -> String {
-        let endpoint =
-            self.flags.bucket_endpoint.as_ref().map(|url| format!(" --bucket-endpoint {}", shell_word(url)));
-        format!(" --bucket {} --archive{}", shell_word(&self.place), endpoint.unwrap_or_default())
+        format!(" --bucket {} --archive{}", shell_word(&self.place), self.endpoint_flag())
+    }
+
+    fn endpoint_flag(&self) -> String {
+        shell_flag("bucket-endpoint", self.flags.bucket_endpoint.as_deref())
+    }
+
+    /// The source with the flags that it was read with, for a suggested command.
+    fn arguments(&self) -> String {
+        let wal = if self.flags.without_wal { " --without-wal".to_owned() } else { self.flags.wal.text() };
+        format!("{}{}{wal}", shell_word(&self.place), self.endpoint_flag())
     }
 
     /// The client for the longest log that remains, and whether that may lack acknowledged writes.
@@ -132,7 +140,7 @@ impl Source {
             }
             TimelineError::WrongPosition => Failure::new(format!("{asked}: {error}")).remedy(format!(
                 "Copy the whole value from `ottla history {}`, or specify only the time.",
-                shell_word(place)
+                self.arguments()
             )),
             TimelineError::Log(error) => error.into(),
         }

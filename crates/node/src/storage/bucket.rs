@@ -6,6 +6,7 @@ use crate::error::StartError;
 use ottla_bucket::{BucketWal, Client, Probe, WalKind, WalStore};
 use ottla_core::config::Settings;
 use ottla_store::{BucketOptions, OpenError, WalAccess, attach_wal, check_home};
+use ottla_text::{shell_flag, shell_word};
 use std::io;
 use std::time::Duration;
 
@@ -58,6 +59,10 @@ fn client_with_wal(url: &str, config: &Config, access: Access) -> Result<Client,
     let access = WalAccess::Write { new_id: u64::from_le_bytes(random()?) };
     let failed = |error| match error {
         OpenError::Bucket(error) => StartError::Bucket { url: url.to_owned(), source: error.into() },
+        error @ OpenError::CopiedBucket { .. } => StartError::Data {
+            place: url.to_owned(),
+            source: format!("{error}. {}", advice_for_copy(url, endpoint)).into(),
+        },
         error => StartError::Data { place: url.to_owned(), source: error.into() },
     };
     let client = attach_wal(&bucket, wal.as_deref(), access).map_err(failed)?;
@@ -66,6 +71,16 @@ fn client_with_wal(url: &str, config: &Config, access: Access) -> Result<Client,
         check_home(&client).map_err(failed)?;
     }
     Ok(client)
+}
+
+fn advice_for_copy(url: &str, endpoint: Option<&str>) -> String {
+    let url = shell_word(url);
+    let endpoint = shell_flag("bucket-endpoint", endpoint);
+    format!(
+        "If all of its nodes were stopped before the copy and will never run again, run `ottla promote {url} \
+         --moved{endpoint}`. Otherwise, run `ottla restore {url} DIRECTORY{endpoint}`, and `ottla import folder` into \
+         a new bucket"
+    )
 }
 
 /// A second bucket is probed if the caller `may_write`. PostgreSQL is probed whenever its primary is looked for.

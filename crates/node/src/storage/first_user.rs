@@ -11,7 +11,7 @@ use ottla_broker::host::Host;
 use ottla_core::Shard;
 use ottla_core::config::{Settings, list_items};
 use ottla_core::users::{AlterScram, ScramChange};
-use ottla_text::shell_word;
+use ottla_text::{shell_flag, shell_word};
 use ottla_types::record::{ScramCredential, ScramMechanism};
 use std::collections::BTreeSet;
 
@@ -110,9 +110,7 @@ fn block_on<T: Send>(work: impl Future<Output = T> + Send) -> Option<T> {
 }
 
 fn advice(config: &Config, mechanism: &str) -> String {
-    let flag = |name: &str, value: &Option<String>| {
-        value.as_ref().map_or_else(String::new, |value| format!(" --{name} {}", shell_word(value)))
-    };
+    let flag = |name: &str, value: &Option<String>| shell_flag(name, value.as_deref());
     let endpoint = flag("bucket-endpoint", &config.bucket_endpoint);
     let wal = flag("wal", &config.wal) + &flag("wal-endpoint", &config.wal_endpoint);
     let (stopped, place) = match (&config.storage, config.bucket.as_ref().map(shell_word)) {

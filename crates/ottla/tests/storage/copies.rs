@@ -19,6 +19,16 @@ fn files(world: &World, folder: &str) -> BTreeMap<OsString, Vec<u8>> {
     entries.map(|entry| (entry.file_name(), std::fs::read(entry.path()).unwrap())).collect()
 }
 
+/// Copies the objects of s3://events/log whose names pass the filter, as another program would.
+fn copy_bucket(world: &World, prefix: &str, is_copied: impl Fn(&str) -> bool) {
+    let objects = world.store.objects().clone();
+    let copies = objects.into_iter().filter_map(|(key, object)| {
+        let name = key.strip_prefix("log/").filter(|name| is_copied(name))?;
+        Some((format!("{prefix}{name}"), object))
+    });
+    world.store.objects().extend(copies);
+}
+
 #[test]
 fn no_command_changes_a_backup_of_a_directory_or_a_bucket() {
     for place in ["--data data", "--bucket s3://events/log"] {
@@ -98,14 +108,14 @@ fn c_53_a_bucket_that_another_program_has_copied_is_served_only_once_it_is_decla
     let broker = world.serve("--bucket s3://events/log");
     produce(&world, &broker, "kept");
     broker.stop();
-    let objects = world.store.objects().clone();
-    let copies = objects.into_iter().map(|(key, object)| (key.replacen("log/", "copy/", 1), object));
-    world.store.objects().extend(copies);
+    copy_bucket(&world, "copy/", |_| true);
 
-    let refusal = world.refusal("--bucket s3://events/copy");
+    let endpoint = format!("--bucket-endpoint {}", world.endpoint);
+    let refusal = world.refusal(&format!("--bucket s3://events/copy {endpoint}"));
     assert!(refusal.contains(r#"a copy of "s3://events/log""#), "{refusal}");
     let advice = Vec::from_iter(refusal.lines().last().unwrap().split('`').skip(1).step_by(2));
     let [promote, restore, import] = advice[..] else { panic!("{refusal}") };
+    assert!(promote.ends_with(&endpoint) && restore.ends_with(&endpoint), "{refusal}");
     world.shell(&format!("{restore}; {import} DIRECTORY --bucket s3://events/staging"));
     assert_eq!(records(&world, &world.serve("--bucket s3://events/staging")), "kept\n");
     assert_eq!(records(&world, &world.serve("--bucket s3://events/log/")), "kept\n");

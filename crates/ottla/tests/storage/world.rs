@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(300);
 
 pub(crate) struct World {
     pub(crate) store: Arc<Store>,
-    endpoint: String,
+    pub(crate) endpoint: String,
     folder: TempDir,
 }
 

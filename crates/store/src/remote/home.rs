@@ -24,7 +24,7 @@ pub fn check_home(bucket: &Client) -> Result<(), OpenError> {
         return Ok(());
     }
     let original = String::from_utf8_lossy(&recorded).into_owned();
-    Err(OpenError::CopiedBucket { url: url.to_owned(), original })
+    Err(OpenError::CopiedBucket { original })
 }
 
 /// Declares that a copy of a cluster's bucket is complete, and replaces the original.
