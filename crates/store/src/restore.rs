@@ -5,6 +5,7 @@ mod blobs;
 
 pub(crate) use blobs::BlobCopy;
 
+use crate::blob::BlobStore;
 use crate::error::OpenError;
 use crate::medium::Medium;
 use crate::names::{ARCHIVED, run_name, segment_name, snapshot_name};
@@ -12,7 +13,7 @@ use crate::recovery::{BucketScan, ReplayItem, write_identity};
 use crate::remote::{BucketBlobs, BucketIdentity, DataObjects, Usage, list_slots};
 use ottla_bucket::{Client, ObjectRead};
 use ottla_disk_format::slots::{Inventory, LOG_FOLDER, SlotObject};
-use ottla_disk_format::{BLOCK, SegmentHeader};
+use ottla_disk_format::{BLOCK, SegmentHeader, data_object};
 use ottla_types::LogPosition;
 use std::collections::BTreeSet;
 use std::io;
@@ -24,19 +25,17 @@ pub struct Restore<'a> {
     found: BucketIdentity,
     scan: BucketScan,
     reached: u64,
-    target: Arc<dyn Medium>,
     progress: &'a dyn Fn(u64),
 }
 
 impl<'a> Restore<'a> {
-    /// Replays the log, so that the caller learns which data is needed. Changes nothing. `target` must be empty, and
-    /// `progress` later receives the bytes of each piece that is copied.
+    /// Replays the log, so that the caller learns which data is needed. Changes nothing. `progress` later
+    /// receives the bytes of each piece that is copied.
     ///
     /// # Errors
     /// The bucket has no log, fails, or is damaged.
     pub fn replay(
         client: &'a Client,
-        target: Arc<dyn Medium>,
         progress: &'a dyn Fn(u64),
         replay: &mut dyn FnMut(ReplayItem),
     ) -> Result<Restore<'a>, OpenError> {
@@ -44,7 +43,7 @@ impl<'a> Restore<'a> {
             .ok_or(OpenError::Refused("there is no log in the bucket: check the bucket name and prefix"))?;
         let (mut scan, reached) = BucketScan::of_remainder(client, found)?;
         scan.replay_to_end(replay)?;
-        Ok(Restore { client, found, scan, reached, target, progress })
+        Ok(Restore { client, found, scan, reached, progress })
     }
 
     /// Whether the log is known to have been longer than what its WAL still has.
@@ -63,13 +62,40 @@ impl<'a> Restore<'a> {
         Ok(Arc::new(objects))
     }
 
-    /// Copies the segments that replay reads, and those with a range that `is_needed`. With `runs`, it also copies
-    /// these and the snapshot, and the folder is independent of the bucket. Without, the folder continues the archive.
+    /// Checks that the cluster has stopped in an orderly way, and that the bucket has the ranges of the log, the runs and
+    /// the data objects that the replayed state needs. It only lists them.
+    ///
+    /// # Errors
+    /// The bucket fails, or lacks something.
+    pub fn check_is_whole(
+        mut self,
+        is_needed: &dyn Fn(LogPosition, LogPosition) -> bool,
+        runs: impl Iterator<Item = u64>,
+        data_objects: impl Iterator<Item = u64>,
+    ) -> Result<(), OpenError> {
+        // The replay may have ended before the last seal.
+        self.scan.replay_to_end(&mut |_| {})?;
+        if self.scan.follower.has_leader() {
+            return Err(OpenError::Refused(
+                "the log does not end with an orderly stop, so its last writes may be missing",
+            ));
+        }
+        self.list_log(is_needed)?;
+        let mut present = BTreeSet::from_iter(BucketBlobs::load(self.client, None)?.list()?);
+        present.extend(self.client.list(data_object::DATA_FOLDER, "")?.into_iter().map(|object| object.key));
+        let mut needed = runs.map(run_name).chain(data_objects.map(data_object::key));
+        needed.find(|name| !present.contains(name)).map_or(Ok(()), |name| Err(missing_records(name)))
+    }
+
+    /// Copies to an empty `target` the segments that replay reads, and those with a range that `is_needed`. With `runs`,
+    /// it also copies these and the snapshot, and the folder is independent of the bucket. Without, the folder continues
+    /// the archive.
     ///
     /// # Errors
     /// The bucket or the target fails, or a leader has deleted a needed object meanwhile.
     pub fn copy(
         self,
+        target: Arc<dyn Medium>,
         is_needed: &dyn Fn(LogPosition, LogPosition) -> bool,
         runs: Option<&BTreeSet<u64>>,
     ) -> Result<(), OpenError> {
@@ -79,56 +105,67 @@ impl<'a> Restore<'a> {
             ));
         }
         let blobs = BucketBlobs::load(self.client, None)?;
-        let blob_copy = BlobCopy {
-            source: &blobs,
-            client: Some(self.client),
-            target: &self.target,
-            progress: self.progress,
-        };
+        let blob_copy =
+            BlobCopy { source: &blobs, client: Some(self.client), target: &target, progress: self.progress };
         // The leader replaces snapshots soonest, and runs last.
         blob_copy.copy(runs.and(self.scan.snapshot).map(snapshot_name).as_slice())?;
-        self.copy_segments(is_needed)?;
+        self.copy_segments(&*target, is_needed)?;
         let failed = || OpenError::medium("the new directory", "writing");
         match runs {
             Some(runs) => blob_copy.copy(&Vec::from_iter(runs.iter().copied().map(run_name)))?,
-            None => drop(self.target.create(ARCHIVED).map_err(failed())?),
+            None => drop(target.create(ARCHIVED).map_err(failed())?),
         }
-        self.target.sync_names().map_err(failed())?;
-        write_identity(&*self.target, self.found.identity)?;
-        self.target.sync_names().map_err(failed())
+        target.sync_names().map_err(failed())?;
+        write_identity(&*target, self.found.identity)?;
+        target.sync_names().map_err(failed())
     }
 
-    fn copy_segments(&self, is_needed: &dyn Fn(LogPosition, LogPosition) -> bool) -> Result<(), OpenError> {
+    /// The objects of the log, once it is clear that they cover what replay reads and what `is_needed`.
+    fn list_log(
+        &self,
+        is_needed: &dyn Fn(LogPosition, LogPosition) -> bool,
+    ) -> Result<Vec<SlotObject>, OpenError> {
         let geometry = self.found.identity.geometry;
         let end = self.scan.follower.slot();
         let log = Inventory::of(&list_slots(self.client, LOG_FOLDER, "")?, end).log;
-        let is_needed =
-            |from, to| to > self.scan.snapshot.unwrap_or(0) || is_needed(LogPosition(from), LogPosition(to));
         let ends = std::iter::once(0).chain(log.iter().map(|object| object.end(geometry)));
         let mut gaps = ends.zip(log.iter().map(|object| object.slot.position).chain([end.position]));
         // The gap of a freed segment begins in the unused end of the segment before it.
         let start = |from: u64, to| {
             Some(from.next_multiple_of(geometry.segment_size())).filter(|next| *next < to).unwrap_or(from)
         };
-        if let Some((from, to)) = gaps.find(|&(from, to)| from < to && is_needed(start(from, to), to)) {
-            return Err(OpenError::Missing {
-                file: format!("the log from position {from} to {to}"),
-                why: "it holds the only copy of some records".to_owned(),
-            });
+        match gaps.find(|&(from, to)| from < to && self.needs(start(from, to), to, is_needed)) {
+            Some((from, to)) => Err(missing_records(format!("the log from position {from} to {to}"))),
+            None => Ok(log),
         }
+    }
+
+    fn needs(&self, from: u64, to: u64, is_needed: &dyn Fn(LogPosition, LogPosition) -> bool) -> bool {
+        to > self.scan.snapshot.unwrap_or(0) || is_needed(LogPosition(from), LogPosition(to))
+    }
+
+    fn copy_segments(
+        &self,
+        target: &dyn Medium,
+        is_needed: &dyn Fn(LogPosition, LogPosition) -> bool,
+    ) -> Result<(), OpenError> {
+        let geometry = self.found.identity.geometry;
+        let log = self.list_log(is_needed)?;
         let segment = |object: &SlotObject| geometry.segment_of(object.start(geometry));
         let replayed_from = geometry.replay_segment(self.scan.snapshot.unwrap_or(0));
         for objects in log.chunk_by(|one, next| segment(one) == segment(next)) {
             let number = segment(&objects[0]);
-            if number >= replayed_from || is_needed(geometry.start_of(number), geometry.end_of(number)) {
-                self.copy_segment(number, objects)
+            if number >= replayed_from
+                || self.needs(geometry.start_of(number), geometry.end_of(number), is_needed)
+            {
+                self.copy_segment(target, number, objects)
                     .map_err(OpenError::medium(&segment_name(number), "copying"))?;
             }
         }
         Ok(())
     }
 
-    fn copy_segment(&self, number: u64, objects: &[SlotObject]) -> io::Result<()> {
+    fn copy_segment(&self, target: &dyn Medium, number: u64, objects: &[SlotObject]) -> io::Result<()> {
         let identity = self.found.identity;
         let geometry = self.found.identity.geometry;
         let mut bytes = vec![0; BLOCK as usize];
@@ -141,10 +178,14 @@ impl<'a> Restore<'a> {
             bytes.extend_from_slice(&content);
         }
         bytes.resize(bytes.len().next_multiple_of(BLOCK as usize), 0);
-        let file = self.target.create(&segment_name(number))?;
+        let file = target.create(&segment_name(number))?;
         file.allocate(geometry.segment_size())?;
         file.write_at(&bytes, 0)?;
         (self.progress)(bytes.len() as u64);
         file.sync()
     }
+}
+
+fn missing_records(file: String) -> OpenError {
+    OpenError::Missing { file, why: "it holds the only copy of some records".to_owned() }
 }

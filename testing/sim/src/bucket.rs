@@ -41,9 +41,9 @@ pub(crate) fn check_restore(bucket: &MemoryBucket, plan: &Plan) -> Result<(), Op
     let client = bucket.connect(|_| {}).client();
     let folder = Arc::new(MemoryMedium::new());
     let mut shard = Shard::new(plan.host().settings);
-    let restore = Restore::replay(&client, folder.clone(), &|_| {}, &mut |item| replay(&mut shard, &item))?;
+    let restore = Restore::replay(&client, &|_| {}, &mut |item| replay(&mut shard, &item))?;
     let runs = shard.partitions().runs().map(|(run, _)| run).collect();
-    restore.copy(&|from, to| shard.partitions().needs_log(from, to), Some(&runs))?;
+    restore.copy(folder.clone(), &|from, to| shard.partitions().needs_log(from, to), Some(&runs))?;
     let restored = drive(folder, plan.host(), Millis(0))?;
     match shard.cluster_id().is_none() || restored.shard().snapshot() == shard.snapshot() {
         true => Ok(()),

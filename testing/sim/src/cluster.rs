@@ -183,11 +183,10 @@ impl Cluster {
         let client = self.bucket.client();
         let folder = Arc::new(MemoryMedium::new());
         let mut shard = Shard::new(Settings::default());
-        let restore =
-            Restore::replay(&client, folder.clone(), &|_| {}, &mut |item| replay(&mut shard, &item))?;
+        let restore = Restore::replay(&client, &|_| {}, &mut |item| replay(&mut shard, &item))?;
         let runs = shard.partitions().runs().map(|(run, _)| run).collect();
         let objects = restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?;
-        restore.copy(&|from, to| shard.partitions().needs_log(from, to), Some(&runs))?;
+        restore.copy(folder.clone(), &|from, to| shard.partitions().needs_log(from, to), Some(&runs))?;
         import_data_objects(folder.clone(), objects)?;
         Ok(DrivenNode::Leader(Box::new(drive(folder, self.options(), self.now())?)))
     }

@@ -87,14 +87,14 @@ fn copy_log(client: &Client, target: &Path, purpose: Purpose) -> Result<CopiedLo
     let mut shard = Shard::new(Settings::default());
     let advance = |bytes| progress.advance(bytes);
     let mut last_write = LastWrite::default();
-    let restore = Restore::replay(client, target.clone(), &advance, &mut |item| {
+    let restore = Restore::replay(client, &advance, &mut |item| {
         last_write.note(&item);
         replay(&mut shard, &item);
     })?;
     let needs_runs = purpose != Purpose::ArchiveReplacement;
     let runs = needs_runs.then(|| shard.partitions().runs().map(|(run, _)| run).collect());
     let objects = restore.data_objects(&Vec::from_iter(shard.partitions().objects()))?;
-    restore.copy(&|from, to| shard.partitions().needs_log(from, to), runs.as_ref())?;
+    restore.copy(target.clone(), &|from, to| shard.partitions().needs_log(from, to), runs.as_ref())?;
     if shard.partitions().object_bytes() > 0 {
         import_data_objects(target, objects)?;
     }

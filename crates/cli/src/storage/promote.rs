@@ -3,7 +3,11 @@
 use super::bucket::client;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
-use ottla_store::DiskMedium;
+use ottla_broker::host::replay;
+use ottla_bucket::Client;
+use ottla_core::Shard;
+use ottla_core::config::Settings;
+use ottla_store::{DiskMedium, OpenError, Restore};
 use ottla_text::{shell_flag, shell_word};
 use serde_json::json;
 use std::path::Path;
@@ -72,7 +76,24 @@ impl Promote {
             return Err(Failure::usage("a bucket can only be promoted with --moved").remedy(restore));
         }
         let bucket = client(&self.place, endpoint)?;
-        ottla_store::declare_moved(&bucket)
-            .map_err(|error| Failure::new(error.to_string()).within(&self.place))
+        let failed = |error: OpenError| Failure::new(error.to_string()).within(&self.place);
+        if ottla_store::has_wal(&bucket).map_err(failed)? {
+            return Err(Failure::new("a bucket with a WAL cannot be moved")
+                .remedy("Run `ottla wal remove` on the original, and copy it again."));
+        }
+        check_is_whole(&bucket).map_err(|error| {
+            failed(error).remedy(format!(
+                "Copy the original again, after its nodes were stopped with SIGTERM. {restore}"
+            ))
+        })?;
+        ottla_store::declare_moved(&bucket).map_err(failed)
     }
+}
+
+fn check_is_whole(bucket: &Client) -> Result<(), OpenError> {
+    let mut shard = Shard::new(Settings::default());
+    let log = Restore::replay(bucket, &|_| {}, &mut |item| replay(&mut shard, &item))?;
+    let partitions = shard.partitions();
+    let runs = partitions.runs().map(|(run, _)| run);
+    log.check_is_whole(&|from, to| partitions.needs_log(from, to), runs, partitions.objects())
 }

@@ -55,7 +55,7 @@ async fn a_restore_ends_while_the_leader_writes_and_has_all_that_was_acknowledge
     let (client, slots) = slower_than(&leader.host, &cluster.bucket);
     let mut shard = ottla_core::Shard::new(Default::default());
     let mut replay = |item| ottla_broker::host::replay(&mut shard, &item);
-    Restore::replay(&client, Arc::new(MemoryMedium::new()), &|_| {}, &mut replay).unwrap();
+    Restore::replay(&client, &|_| {}, &mut replay).unwrap();
     assert!(slots.load(Relaxed) < MAX_SLOTS, "the restore has waited until the leader paused");
     assert!(shard.needed_objects().next >= acknowledged);
 }

@@ -125,3 +125,33 @@ fn c_53_a_bucket_that_another_program_has_copied_is_served_only_once_it_is_decla
     world.shell(promote);
     assert_eq!(records(&world, &world.serve("--bucket s3://events/copy")), "kept\n");
 }
+
+#[test]
+fn c_53_an_incomplete_copy_of_a_bucket_cannot_be_declared_moved() {
+    let world = World::new();
+    let broker = world.serve("--bucket s3://events/log");
+    produce(&world, &broker, "first");
+    copy_bucket(&world, "running/", |_| true);
+    produce(&world, &broker, "second");
+    broker.stop();
+    assert!(
+        world.err("promote s3://events/running --moved", 1).contains("does not end with an orderly stop")
+    );
+    assert!(world.refusal("--bucket s3://events/running").contains("is a copy of"));
+
+    // Whichever object a copy lacks, it is either refused or has all records.
+    let names = Vec::from_iter(
+        world.store.objects().keys().filter_map(|key| Some(key.strip_prefix("log/")?.to_owned())),
+    );
+    let mut refusals = 0;
+    for (index, missing) in names.iter().enumerate() {
+        copy_bucket(&world, &format!("copy-{index}/"), |name| name != missing);
+        if world.run(&format!("promote s3://events/copy-{index} --moved"), "").status != Some(0) {
+            refusals += 1;
+            continue;
+        }
+        let broker = world.serve(&format!("--bucket s3://events/copy-{index}"));
+        assert_eq!(records(&world, &broker), "first\nsecond\n", "without {missing}");
+    }
+    assert!(refusals > 1 && refusals < names.len(), "{refusals} of {names:?}");
+}

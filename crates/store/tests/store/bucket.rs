@@ -54,9 +54,9 @@ fn keys(bucket: &MemoryBucket, folder: &str) -> Vec<String> {
 fn restore(bucket: &MemoryBucket, runs: Option<&BTreeSet<u64>>) -> MemoryMedium {
     let client = bucket.client();
     let folder = MemoryMedium::new();
-    Restore::replay(&client, Arc::new(folder.clone()), &|_| {}, &mut |_| {})
+    Restore::replay(&client, &|_| {}, &mut |_| {})
         .unwrap()
-        .copy(&|_, _| true, runs)
+        .copy(Arc::new(folder.clone()), &|_, _| true, runs)
         .unwrap();
     folder
 }

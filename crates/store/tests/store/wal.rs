@@ -223,9 +223,9 @@ fn c_41_no_node_continues_a_log_that_has_gone_back_and_a_restore_saves_the_rest(
 
         let client = process(&bucket, &database);
         let folder = Arc::new(MemoryMedium::new());
-        let restore = Restore::replay(&client, folder.clone(), &drop, &mut drop).unwrap();
+        let restore = Restore::replay(&client, &drop, &mut drop).unwrap();
         assert!(restore.has_lost_its_end());
-        restore.copy(&|_, _| true, Some(&BTreeSet::new())).unwrap();
+        restore.copy(folder.clone(), &|_, _| true, Some(&BTreeSet::new())).unwrap();
         assert_eq!(open_on(folder, quiet(), Callbacks::none()).unwrap().1.records(), [small(1)]);
     }
 }
