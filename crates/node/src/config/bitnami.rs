@@ -2,7 +2,7 @@
 //! they are public.
 
 use super::BadConfig;
-use super::images::{Image, read_text, source};
+use super::images::{Image, read_commented_text, read_text, source};
 use ottla_auth::jaas::{LoginModule, quote};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -92,13 +92,13 @@ fn read_stores(image: &mut Image<'_>) -> Result<(), BadConfig> {
     let truststore = truststore.or_else(|| mounted(image, &format!("certs/kafka.truststore.{ending}")));
     if let Some(keystore) = &keystore {
         if is_pem {
-            let key = read_text(CONFIG_FOLDER, &keystore.with_extension("key"))?;
+            let key = read_commented_text(CONFIG_FOLDER, &keystore.with_extension("key"))?;
             image.set_default(CONFIG_FOLDER, "ssl.keystore.type", "PEM")?;
             image.set_default(CONFIG_FOLDER, "ssl.keystore.key", &key)?;
             image.set_default(
                 CONFIG_FOLDER,
                 "ssl.keystore.certificate.chain",
-                &read_text(CONFIG_FOLDER, keystore)?,
+                &read_commented_text(CONFIG_FOLDER, keystore)?,
             )?;
         } else {
             image.set_default(CONFIG_FOLDER, "ssl.keystore.location", &keystore.to_string_lossy())?;

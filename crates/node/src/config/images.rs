@@ -35,6 +35,11 @@ pub(super) fn read_text(variable: &str, path: &Path) -> Result<String, BadConfig
     read_with(ottla_text::decode, variable, path)
 }
 
+/// Like [`read_text`], for a file that may have comments in another encoding, such as the text between PEM blocks.
+pub(super) fn read_commented_text(variable: &str, path: &Path) -> Result<String, BadConfig> {
+    read_with(ottla_text::decode_lossy, variable, path)
+}
+
 fn read_with(
     decode: fn(&str, &[u8]) -> Result<String, ottla_text::TextError>,
     variable: &str,
@@ -182,7 +187,7 @@ impl<'a> Image<'a> {
     /// Takes the users of PLAIN from the sections `KafkaServer` and `<listener>.KafkaServer`.
     pub(super) fn read_jaas_file(&mut self, variable: &str, path: &Path) -> Result<(), BadConfig> {
         // Java also reads this file as UTF-8, and replaces what is malformed.
-        let text = read_with(ottla_text::decode_lossy, variable, path)?;
+        let text = read_commented_text(variable, path)?;
         let file = JaasFile::parse(&text, &self.system_properties())
             .map_err(|error| BadConfig::new(source(variable), format!("{}: {error}", path.display())))?;
         let line = |section: &JaasSection| match section.module(LoginModule::Plain) {
