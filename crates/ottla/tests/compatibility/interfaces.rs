@@ -1,5 +1,5 @@
-//! Commands, flags, configuration keys, routes, JSON fields and metrics: interfaces.txt has a line for each that this
-//! build has. So a removal shows in the diff of a change, where a reviewer can ask for its entry in the changelog.
+//! Commands, flags, configuration keys, routes, JSON fields and metrics: interfaces.txt has a line for each that a
+//! release has had. So a removal shows in the diff of a change, where a reviewer can ask for its entry in the changelog.
 
 use crate::compatibility::fixture::{FIRST, Medium, Storage};
 use crate::compatibility::program::{HISTORY, Program, Server, http_request};
@@ -24,7 +24,7 @@ const UNSECURED: [&str; 3] = [
 ];
 
 #[test]
-fn the_list_of_interfaces_is_current() {
+fn the_list_of_interfaces_has_nothing_that_is_gone() {
     let path = here("interfaces.txt");
     let present = collect(&Program::of_this_build());
     if std::env::var_os("BLESS").is_some() {
