@@ -12,8 +12,8 @@ use ottla_types::{LogPosition, Millis};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// A segment is kept only if its adopted batches fill this many eighths of it. Otherwise a copy frees more than it
-/// costs.
+/// A segment is kept only if its adopted batches fill this many eighths of it. So they take at most 1.6
+/// times the space of a copy.
 const MIN_KEPT_EIGHTHS: u64 = 5;
 /// Batches are medium-sized from `ottla.adopt.min.batch.bytes` divided by this.
 const MEDIUM_DIVISOR: u64 = 8;
