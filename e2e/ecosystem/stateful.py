@@ -40,22 +40,18 @@ def await_recovery(run, faust, starts):
     run.wait_for("the completed starts of Faust", lambda: faust.output().count("OK ^"), starts)
 
 
-def restart_after_compaction(run, broker, remaining, meanwhile):
+def exercise(run):
+    broker = run.start_broker(compacted.BROKER_SETTINGS)
     applications = start_applications(run, broker)
     await_recovery(run, applications[0], 1)
     process(run, broker, [], BEFORE)
     for application in applications:
         application.kill()
     for changelog in CHANGELOGS.values():
-        compacted.compact(run, broker, changelog, remaining)
-    meanwhile()
+        compacted.compact(run, broker, changelog, [0, 4])
+    run.kill_and_restart(broker.process)
     for application in applications:
         application.start()
     await_recovery(run, applications[0], 2)
     process(run, broker, BEFORE, AFTER)
-
-
-def exercise(run):
-    broker = run.start_broker(compacted.BROKER_SETTINGS)
-    restart_after_compaction(run, broker, [0, 4], lambda: run.kill_and_restart(broker.process))
     return "Faust and Quix Streams have restored their state and continued"

@@ -10,6 +10,7 @@ pub(crate) mod fixture;
 mod folder_import;
 mod interfaces;
 pub(crate) mod program;
+mod repair_end;
 pub(crate) mod script;
 pub(crate) mod session;
 mod stored_data;
