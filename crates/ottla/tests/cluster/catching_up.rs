@@ -5,7 +5,7 @@ use crate::cluster::world::{Cluster, eventually};
 use ottla_broker::host::{Host, Snapshots};
 use ottla_bucket::{Client, MemoryBucket};
 use ottla_core::nodes::ReserveObjects;
-use ottla_store::{BucketOptions, Callbacks, Location, Log, MemoryMedium, Options, Restore};
+use ottla_store::{BucketOptions, Callbacks, Location, Log, Options, Restore};
 use ottla_types::Millis;
 use ottla_types::record::ObjectsReserved;
 use std::sync::Arc;
