@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.ObjIntConsumer;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.DescribeConsumerGroupsOptions;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -160,7 +161,8 @@ public final class Workload {
             // Version 3.0 lacks this method. It must compile the program, but never runs this activity.
             ((KafkaFuture<?>) topics.getClass().getMethod("allTopicNames").invoke(topics)).get();
             admin.listConsumerGroups().all().get();
-            admin.describeConsumerGroups(List.of(name + "-consume")).all().get();
+            var options = new DescribeConsumerGroupsOptions().timeoutMs(5000);
+            admin.describeConsumerGroups(List.of(name + "-consume"), options).all().get();
             System.out.println("admin");
         });
     }
