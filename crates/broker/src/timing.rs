@@ -108,11 +108,13 @@ ascending!(WITNESS_PROBE_INTERVAL, CANDIDATE_WAIT, PEER_TIMEOUT);
 /// How long a slow or silent node may delay each step of a stop.
 pub(crate) const STOP_STEP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long clients get to leave a node that is about to stop.
-pub(crate) const DRAIN_TIME: Duration = Duration::from_secs(4);
+pub(crate) const DRAIN_TIME: Duration = Duration::from_millis(5500);
 /// A node that is about to stop serves a consumer for this long after each attempt to send it away.
 pub(crate) const DRAIN_INTERVAL: Duration = Duration::from_millis(700);
 /// A replica holds back writes for at most this long, even if no other node leads yet.
 pub(crate) const MAX_HOLD: Duration = Duration::from_secs(10);
+// After the first attempt, KafkaJS rejoins its group, and may fetch nothing for its `maxWaitTimeInMs`.
+ascending!(Duration::from_secs(5), DRAIN_TIME);
 // A consumer gets several attempts.
 ascending!(DRAIN_INTERVAL.saturating_mul(3), DRAIN_TIME);
 // The announcement, the drain and the handover fit into Docker's ten seconds.

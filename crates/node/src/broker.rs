@@ -169,7 +169,7 @@ impl Broker {
 
     /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.
     ///
-    /// If its cluster has other live nodes, it first gives its clients four seconds to move to them. The leader also
+    /// If its cluster has other live nodes, it first gives its clients 5.5 s to move to them. The leader also
     /// redirects its clients for two seconds at the end.
     ///
     /// # Errors
