@@ -13,6 +13,7 @@ const COMPARISONS: &[(Side, &[Side])] = &[
     (OttlaMemory, &[Kfake]),
     (OttlaBucket, &[OttlaDisk]),
     (OttlaCluster, &[KafkaCluster]),
+    (Bucket, &[Limit, OtherBucket]),
     (BucketEarly, &[Bucket, Limit, OtherBucketEarly]),
     (WalEarly, &[Wal, OtherWalEarly]),
     (OtherDisk, &[OttlaDisk]),

@@ -36,6 +36,8 @@ pub(crate) enum Side {
     OtherDisk,
     /// The build of Ottla that --other names, from the page cache
     OtherOs,
+    /// The build of Ottla that --other names, as bucket
+    OtherBucket,
     /// The build of Ottla that --other names, as bucket-early
     OtherBucketEarly,
     /// The build of Ottla that --other names, as wal-early
@@ -58,7 +60,14 @@ impl Side {
     }
 
     pub(crate) fn is_other(self) -> bool {
-        matches!(self, Side::OtherDisk | Side::OtherOs | Side::OtherBucketEarly | Side::OtherWalEarly)
+        matches!(
+            self,
+            Side::OtherDisk
+                | Side::OtherOs
+                | Side::OtherBucket
+                | Side::OtherBucketEarly
+                | Side::OtherWalEarly
+        )
     }
 
     /// The same promise by the build that --other names.
@@ -66,6 +75,7 @@ impl Side {
         match self {
             Side::OttlaDisk => Some(Side::OtherDisk),
             Side::OttlaOs => Some(Side::OtherOs),
+            Side::Bucket => Some(Side::OtherBucket),
             Side::BucketEarly => Some(Side::OtherBucketEarly),
             Side::WalEarly => Some(Side::OtherWalEarly),
             _ => None,

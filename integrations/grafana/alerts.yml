@@ -106,7 +106,7 @@ groups:
         expr: ottla_early_ack_refused_commits_total > 0 unless ottla_early_ack_refused_commits_total == ottla_early_ack_refused_commits_total offset 1h
         labels: { severity: critical }
         annotations:
-          summary: "Commits were refused after several nodes crashed. Applications that did not rewind have lost records; `ottla doctor` names them."
+          summary: "Commits were refused after several nodes crashed. Some applications hang after that; `ottla doctor` names them."
       - alert: OttlaConsumerGroupBehind
         expr: max by (instance, consumergroup, topic) (ottla_consumergroup_lag_seconds{consumergroup!~"ottla-redrive[.].*"}) > 600 and on (instance) ottla_is_leader == 1
         for: 10m

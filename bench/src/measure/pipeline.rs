@@ -104,6 +104,7 @@ impl Setup {
             Side::Bucket | Side::BucketEarly | Side::Wal | Side::WalEarly => {
                 Setup::start_cluster(side, ottla::binary())
             }
+            Side::OtherBucket => Setup::start_cluster(Side::Bucket, other_binary()?),
             Side::OtherBucketEarly => Setup::start_cluster(Side::BucketEarly, other_binary()?),
             Side::OtherWalEarly => Setup::start_cluster(Side::WalEarly, other_binary()?),
             _ => Setup::start_broker(side, other),

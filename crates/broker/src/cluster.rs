@@ -20,6 +20,7 @@ mod witness;
 mod witness_memory;
 
 pub use settings::shared_settings;
+pub use witness::serve_recalls;
 pub use witness_memory::WitnessMemory;
 
 use crate::context::{Context, Role};
@@ -67,6 +68,7 @@ pub struct Membership {
     node_id: i32,
     role: Role,
     health: NodeHealth,
+    monitor: Arc<Monitor>,
     /// The leader accepts other nodes once it has a context.
     listener: Option<NodeAcceptor>,
     /// Only the leader's has replicas to tell.
@@ -151,9 +153,12 @@ impl Membership {
         host.cluster().shares.excluded().contains(&self.node_id)
     }
 
-    /// On the leader: waits until the replicas hold back their clients' writes.
-    pub(crate) async fn prepare_handover(&self) {
-        self.announcer.announce_handover().await;
+    /// The leader waits until the replicas hold back their clients' writes, and a witness until it is dismissed.
+    pub(crate) async fn prepare_stop(&self) {
+        match self.role.leader_route() {
+            None => self.announcer.announce_handover().await,
+            Some(_) => witness::retire(&self.monitor, self.node_id).await,
+        }
     }
 
     /// A replica ends its session, so that the leader removes it from Metadata. A leader finishes sending its responses
@@ -167,21 +172,19 @@ impl Membership {
 
 impl Entrant {
     async fn join_as_leader(self) -> io::Result<Membership> {
-        let Entrant { monitor, socket, registration, settings, shared, health, mut endless_tasks } = self;
+        let Entrant { monitor, mut socket, registration, settings, shared, health, mut endless_tasks } = self;
         let Monitor { host, reader, address, .. } = &*monitor;
         let predecessor = leader_address(&host.cluster().nodes().borrow()).filter(|other| other != address);
         if let Some(predecessor) = predecessor {
             let monitor = Arc::clone(&monitor);
             endless_tasks.spawn(async move { reports::announce_takeover(&monitor, &predecessor).await });
         }
-        witness::recover_records(&monitor).await.map_err(io::Error::other)?;
-        let registration = RegisterNode { internal: Some(address.clone()), ..registration };
-        if let Some((_, address)) = registration.listeners.first() {
-            host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
-        }
         let (level, has_served) = (host.cluster().level(), !host.cluster().nodes().borrow().is_empty());
-        let node_id = host.submit(registration).await.map_err(io::Error::other)?;
-        let node_id = node_id.map_err(|error| io::Error::other(error.to_string()))?;
+        let node_id = tokio::select! {
+            biased;
+            node_id = register_as_leader(&monitor, registration, &shared) => node_id?,
+            never = serve_recalls(&monitor.key, &monitor.witness, &mut socket) => match never {},
+        };
         if has_served && level < BASE_LEVEL {
             tracing::warn!(
                 "raised the cluster from level {level} to {BASE_LEVEL}, which cannot be undone; ottla.history.ms, \
@@ -204,12 +207,17 @@ impl Entrant {
         let reading = Arc::clone(&monitor);
         endless_tasks.spawn(async move { match notices::read_notices(&reading).await {} });
         let announcer = Arc::default();
-        let listener =
-            Some(NodeAcceptor { socket, monitor, settings: shared, announcer: Arc::clone(&announcer) });
+        let listener = Some(NodeAcceptor {
+            socket,
+            monitor: Arc::clone(&monitor),
+            settings: shared,
+            announcer: Arc::clone(&announcer),
+        });
         Ok(Membership {
             node_id,
             role: Role::Leader(uploads),
             health,
+            monitor,
             listener,
             announcer,
             tasks,
@@ -228,6 +236,7 @@ impl Entrant {
         let route = Arc::new(LeaderRoute::new(host.clone(), key.clone(), nodes, uploads));
         let role = Role::Replica(Arc::clone(&route));
         let worker = jobs::Worker { host: host.clone(), reader: reader.clone(), settings };
+        let own_monitor = Arc::clone(&monitor);
         let (admission, mut admitted) = watch::channel(None);
         endless_tasks.spawn(async move {
             let session = replica::Session {
@@ -256,6 +265,7 @@ impl Entrant {
             node_id,
             role,
             health,
+            monitor: own_monitor,
             listener: None,
             announcer: Arc::default(),
             tasks: JoinSet::new(),
@@ -263,6 +273,22 @@ impl Entrant {
             stop,
         })
     }
+}
+
+/// Returns the node's id, once the log has the steps that the witness of the previous leader holds.
+async fn register_as_leader(
+    monitor: &Monitor,
+    registration: RegisterNode,
+    shared: &SharedSettings,
+) -> io::Result<i32> {
+    let host = &monitor.host;
+    witness::recover_records(monitor).await.map_err(io::Error::other)?;
+    let registration = RegisterNode { internal: Some(monitor.address.clone()), ..registration };
+    if let Some((_, address)) = registration.listeners.first() {
+        host.submit_detached(DeclareSettings(address.clone(), shared.clone()));
+    }
+    let node_id = host.submit(registration).await.map_err(io::Error::other)?;
+    node_id.map_err(|error| io::Error::other(error.to_string()))
 }
 
 fn new_uploads(host: &Host, reader: &LogReader, settings: &Settings) -> Option<Arc<Uploads>> {

@@ -27,7 +27,7 @@ mod timing;
 mod work;
 
 pub use api::{LocalRequestError, answer_locally, served_versions};
-pub use cluster::{Membership, NodeOptions, WitnessMemory, shared_settings};
+pub use cluster::{Membership, NodeOptions, WitnessMemory, serve_recalls, shared_settings};
 pub use console_login::{
     Channel, ConsoleLogin, ConsoleLogins, ConsoleSettings, ConsoleTls, Credentials, LocalUser, LoginRefusal,
     SubjectRight,

@@ -71,6 +71,9 @@ pub(crate) enum BeginError {
 /// A request that has begun. It is polled once at that moment, and later in the order of the requests.
 pub(crate) type ReplyFuture = Pin<Box<dyn Future<Output = Reply> + Send>>;
 
+/// See [`RequestHandler::watch_silence`].
+pub(crate) type SilenceWatch = Pin<Box<dyn Future<Output = &'static str> + Send>>;
+
 /// A kind of request that may overlap with others of the same kind, so that they share log writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Overlap {
@@ -156,6 +159,12 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         memory: usize,
         recording: Option<&Recording>,
     ) -> Result<ReplyFuture, BeginError>;
+
+    /// Called after responses were sent. If the result completes before the next request arrives, the connection closes,
+    /// for the reason that it gives.
+    fn watch_silence(&self, _session: &Self::Session) -> Option<SilenceWatch> {
+        None
+    }
 
     /// Whether requests that arrive now are traced.
     fn is_recording(&self) -> bool {

@@ -181,7 +181,7 @@ impl Server {
     /// connections.
     pub async fn stop(mut self) {
         if let Some(membership) = &self.membership {
-            membership.prepare_handover().await;
+            membership.prepare_stop().await;
         }
         if let Some(background) = self.background.take() {
             background.abort();

@@ -26,6 +26,7 @@ use crate::security::login::{Login, SaslMechanism};
 use ottla_core::transactions::ConnectionId;
 use ottla_core::{Attributed, Author};
 use ottla_sync::Mutex;
+use ottla_types::ProducerId;
 use ottla_wire::{Text, Uuid};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -72,6 +73,8 @@ pub(crate) struct Session {
     pub(crate) redirects: Arc<Mutex<Redirects>>,
     pub(crate) fetch_turn: Arc<Mutex<Turn>>,
     needs_warning: Arc<AtomicBool>,
+    /// The producer whose AddOffsetsToTxn has just succeeded, if it may then wait for the wrong coordinator.
+    pub(crate) awaited_offsets: Arc<Mutex<Option<ProducerId>>>,
 }
 
 /// What the Produce requests of one connection share. They overlap, and outlive the connection.
@@ -115,6 +118,7 @@ impl Session {
             redirects: Arc::new(Mutex::new(Redirects::new(Instant::now()))),
             fetch_turn: Arc::default(),
             needs_warning: Arc::default(),
+            awaited_offsets: Arc::default(),
             informed_at: Arc::new(Mutex::new(Instant::now())),
         }
     }

@@ -98,7 +98,9 @@ pub(crate) const WITNESS_PROBE_INTERVAL: Duration = Duration::from_millis(500);
 /// A witness that is silent for this long is replaced. Replies do not wait that long, because the log releases them.
 pub(crate) const WITNESS_TIMEOUT: Duration = Duration::from_secs(1);
 /// A confirmation is slow if it takes longer than this, and also longer than the write to the log.
-pub(crate) const SLOW_CONFIRMATION: Duration = Duration::from_millis(100);
+pub(crate) const SLOW_CONFIRMATION: Duration = Duration::from_millis(25);
+/// For this long, a replica that was dismissed as slow does not displace another witness, whatever its zone.
+pub(crate) const SLOW_WITNESS_PENALTY: Duration = Duration::from_secs(600);
 ascending!(SLOW_CONFIRMATION, WITNESS_TIMEOUT);
 // The leader must respond before the replica gives it up.
 ascending!(WITNESS_PROBE_INTERVAL, CANDIDATE_WAIT, PEER_TIMEOUT);
@@ -113,6 +115,8 @@ pub(crate) const DRAIN_TIME: Duration = Duration::from_millis(5500);
 pub(crate) const DRAIN_INTERVAL: Duration = Duration::from_millis(700);
 /// A replica holds back writes for at most this long, even if no other node leads yet.
 pub(crate) const MAX_HOLD: Duration = Duration::from_secs(10);
+// The leader notices that its witness has retired, and has time to write the dismissal.
+ascending!(WITNESS_PROBE_INTERVAL.saturating_mul(2), STOP_STEP_TIMEOUT);
 // After the first attempt, KafkaJS rejoins its group, and may fetch nothing for its `maxWaitTimeInMs`.
 ascending!(Duration::from_secs(5), DRAIN_TIME);
 // A consumer gets several attempts.

@@ -74,6 +74,8 @@ pub struct Groups {
     sizes: GroupSizes,
     /// The share groups that have partitions of each topic.
     share_topics: TopicIndex,
+    /// Whether a recovery may have lost groups whose members are still running.
+    pub(crate) may_lack_groups: bool,
 }
 
 impl Groups {
@@ -92,6 +94,7 @@ impl Groups {
             unarmed: BTreeSet::new(),
             sizes: GroupSizes::new(settings.group_bytes),
             share_topics: TopicIndex::default(),
+            may_lack_groups: false,
         }
     }
 

@@ -14,6 +14,7 @@ use crate::outboxes::{self, OutboxCommand};
 use crate::partitions::{self, PartitionCommand};
 use crate::quotas::{self, QuotaCommand};
 use crate::registry::{self, RegistryCommand};
+use crate::rewinds::{self, RewindCommand};
 use crate::transactions::{self, TransactionCommand};
 use crate::users::{self, UserCommand};
 use ottla_types::LogPosition;
@@ -39,6 +40,8 @@ pub enum Input {
     ShareGroups(ShareCommand),
     /// A command for the offsets of groups.
     Offsets(OffsetCommand),
+    /// A command for the rewinds of groups.
+    Rewinds(RewindCommand),
     /// A command of an outbox's relay.
     Outboxes(OutboxCommand),
     /// A command for ACLs.
@@ -133,6 +136,10 @@ commands! {
         offsets::CommitOffsets -> CommitOffsetsReply,
         offsets::StageOffsets -> StageOffsetsReply,
         offsets::DeleteOffsets -> DeleteOffsetsReply,
+    }
+    Rewinds(RewindCommand) {
+        rewinds::RewindGroups -> RewindGroupsReply,
+        rewinds::NoteReload -> NoteReloadReply,
     }
     Outboxes(OutboxCommand) {
         outboxes::ClaimOutbox -> OutboxReply,

@@ -38,6 +38,7 @@ pub mod quotas;
 mod reach;
 mod refusal;
 pub mod registry;
+pub mod rewinds;
 mod shard;
 mod topic_index;
 pub mod transactions;

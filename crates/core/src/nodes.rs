@@ -34,6 +34,8 @@ pub const FIRST_LEVEL: i16 = 1;
 pub const BASE_LEVEL: i16 = 11;
 /// The level from which a node is trusted only with a key of its own, which it has published in the bucket.
 pub const NODE_KEYS_LEVEL: i16 = 12;
+/// The level that has the records of rewinds, without which no step is acknowledged early.
+pub const REWINDS_LEVEL: i16 = 12;
 /// The highest level that this version can read.
 pub const MAX_LEVEL: i16 = NODE_KEYS_LEVEL;
 
@@ -151,6 +153,8 @@ pub struct Nodes {
     /// The first unreserved data object number.
     next_object: u64,
     accepted_settings: Vec<SharedSettings>,
+    /// Whether other nodes read what this process writes. A directory may name the nodes of a former cluster. Volatile.
+    pub(crate) is_shared: bool,
     /// The highest level of each node that has registered with this leader. Volatile.
     max_levels: BTreeMap<i32, i16>,
     /// The settings of each node that has declared them to this leader. Volatile.
@@ -163,6 +167,11 @@ impl Nodes {
     /// Which kinds of records may be written (C-37).
     pub fn level(&self) -> i16 {
         self.level.unwrap_or(FIRST_LEVEL)
+    }
+
+    /// Whether records of this level may be written. A single broker writes them all.
+    pub(crate) fn allows(&self, level: i16) -> bool {
+        !self.is_shared || self.level() >= level
     }
 
     /// The record that raises a log below [`BASE_LEVEL`], for a command that writes to it without registering.
@@ -277,6 +286,7 @@ impl Nodes {
 
     fn register(&mut self, command: RegisterNode, first_id: i32, out: &mut Effects) -> RegisterNodeReply {
         let RegisterNode { zone, listeners, internal, max_level } = command;
+        self.is_shared = true;
         if max_level < self.level() {
             return Err(LevelError::BelowCluster(self.level()));
         }

@@ -17,6 +17,7 @@ pub use command::{
 use crate::catalog::Catalog;
 use crate::groups::Groups;
 use crate::reach::Reach;
+use crate::rewinds::Rewinds;
 use crate::topic_index::{TopicIndex, all_partitions};
 use crate::transactions::Transactions;
 use group::{ByPartition, GroupOffsets, PositionedOffset};
@@ -65,6 +66,13 @@ pub(crate) struct Others<'a> {
     pub(crate) groups: &'a mut Groups,
     /// Wall time, for the records of commits.
     pub(crate) wall: Millis,
+}
+
+/// What the offsets of a transaction need besides [`Others`].
+pub(crate) struct Rewinding<'a> {
+    pub(crate) rewinds: &'a mut Rewinds,
+    /// Whether the cluster's level allows the records of rewinds.
+    pub(crate) may_record: bool,
 }
 
 impl Offsets {

@@ -8,6 +8,7 @@ mod hidden_topics;
 mod invariants;
 mod outbox;
 mod retention;
+mod rewinding;
 mod shortage;
 mod snapshot;
 
@@ -23,17 +24,18 @@ use crate::groups::Groups;
 use crate::import::{self, Import};
 use crate::input::Input;
 use crate::memory::{Baseline, StateBytes};
-use crate::nodes::Nodes;
+use crate::nodes::{Nodes, REWINDS_LEVEL};
 use crate::offsets::Offsets;
 use crate::outboxes::Outboxes;
 use crate::partitions::{Partition, Partitions, TailPlan};
 use crate::quotas::Quotas;
 use crate::reach::Reach;
 use crate::registry::Schemas;
-use crate::transactions::{MarkerContext, Transactions};
+use crate::rewinds::Rewinds;
+use crate::transactions::{MarkerContext, TransactionCommand, Transactions};
 use crate::users::Users;
 use crate::{offsets, partitions, transactions};
-use ottla_types::record::LogRecord;
+use ottla_types::record::{LogRecord, RewindRecord};
 use ottla_types::{DEBUG_CHECKS, Millis, NeededObjects};
 use shortage::Shortage;
 
@@ -45,6 +47,7 @@ pub struct Shard {
     pub(crate) transactions: Transactions,
     pub(crate) groups: Groups,
     pub(crate) offsets: Offsets,
+    pub(crate) rewinds: Rewinds,
     pub(crate) outboxes: Outboxes,
     pub(crate) acls: Acls,
     pub(crate) users: Users,
@@ -89,6 +92,7 @@ impl Shard {
             transactions: Transactions::new(&settings),
             groups: Groups::new(&settings),
             offsets: Offsets::default(),
+            rewinds: Rewinds::default(),
             outboxes: Outboxes::default(),
             acls: Acls::default(),
             users: Users::default(),
@@ -174,7 +178,7 @@ impl Shard {
             transactions: self.transactions.bytes(),
             groups: self.groups.bytes() - self.groups.share_bytes(),
             share_groups: self.groups.share_bytes(),
-            offsets: self.offsets.bytes(),
+            offsets: self.offsets.bytes() + self.rewinds.bytes(),
             access: self.acls.bytes()
                 + self.users.bytes()
                 + self.quotas.bytes()
@@ -210,11 +214,15 @@ impl Shard {
                 let Shard { catalog, transactions, .. } = self;
                 self.partitions.step(now, command, partitions::Others { catalog, transactions, wall }, out);
             }
-            Input::Transactions(command) => {
+            Input::Transactions(mut command) => {
+                if let TransactionCommand::EndTxn(end, _) = &mut command {
+                    self.respect_write_paths(end);
+                }
                 let offsets_partitions = self.catalog.settings().offsets_partitions;
                 let next_offset = &|at| self.partitions.stored(at).map(Partition::next_offset);
                 let markers = MarkerContext { next_offset, wall: self.wall(now) };
-                let others = transactions::Others { markers, offsets_partitions };
+                let is_fenced = &self.rewinds.fence(&self.transactions);
+                let others = transactions::Others { markers, offsets_partitions, is_fenced };
                 self.transactions.step(now, command, others, out);
             }
             Input::Groups(command) => self.groups.step(now, self.wall(now), command, &self.catalog, out),
@@ -223,10 +231,12 @@ impl Shard {
             }
             Input::Offsets(command) => {
                 let wall = self.wall(now);
-                let Shard { catalog, transactions, groups, .. } = self;
+                let may_record = self.nodes.allows(REWINDS_LEVEL);
+                let Shard { catalog, transactions, groups, rewinds, .. } = self;
                 let others = offsets::Others { catalog, transactions, groups, wall };
-                self.offsets.step(now, command, others, out);
+                self.offsets.step(now, command, others, offsets::Rewinding { rewinds, may_record }, out);
             }
+            Input::Rewinds(command) => self.step_rewinds(now, command, out),
             Input::Outboxes(command) => self.step_outbox(now, command, out),
             Input::Acls(command) => self.acls.step(command, out),
             Input::Users(command) => {
@@ -278,6 +288,11 @@ impl Shard {
             LogRecord::Groups(record) => {
                 self.groups.apply(record, &self.reach);
                 self.offsets.apply_group(record);
+                self.rewinds.apply_group(record);
+            }
+            LogRecord::Rewinds(record) => {
+                self.groups.may_lack_groups |= matches!(record, RewindRecord::ProducersFenced(_));
+                self.rewinds.apply(record, &self.reach);
             }
             LogRecord::Offsets(record) => {
                 self.groups.apply_offsets(record, &self.reach);
@@ -315,6 +330,7 @@ impl Shard {
             self.hidden_topics_deadline(),
             self.shortage_deadline(),
             self.offsets.deadline(&self.groups),
+            self.rewinds.deadline(),
             self.delegation_tokens.deadline(),
         ]
         .into_iter()
@@ -345,6 +361,11 @@ impl Shard {
     /// The committed and staged offsets of groups.
     pub fn offsets(&self) -> &Offsets {
         &self.offsets
+    }
+
+    /// The groups that are returning to their committed offsets, and the producers that can cause this.
+    pub fn rewinds(&self) -> &Rewinds {
+        &self.rewinds
     }
 
     /// How far each outbox has been relayed.
@@ -428,6 +449,7 @@ impl Shard {
         self.evict_leftovers(now, out);
         self.groups.tick(now, wall, &self.catalog, out);
         self.offsets.tick(now, wall, &self.catalog, &self.groups, out);
+        self.rewinds.tick(now, &self.groups, &self.catalog, out);
         self.expire_hidden_topic(now, out);
         self.delegation_tokens.tick(now, wall, self.catalog.settings(), out);
     }

@@ -55,6 +55,8 @@ pub(crate) struct Others<'a> {
     pub(crate) markers: MarkerContext<'a>,
     /// Number of partitions of the offsets topic.
     pub(crate) offsets_partitions: i32,
+    /// Whether a producer is from before a recovery.
+    pub(crate) is_fenced: &'a dyn Fn(ProducerId) -> bool,
 }
 
 /// The maximum number of transactional ids that expire per tick. This bounds the size of a step.
@@ -172,7 +174,7 @@ impl Transactions {
     ) {
         match command {
             TransactionCommand::InitProducerId(command, ticket) => {
-                let reply = self.init_producer_id(now, &command, others.markers, out);
+                let reply = self.init_producer_id(now, &command, others, out);
                 out.reply(ticket, reply);
             }
             TransactionCommand::AddPartitionsToTxn(command, ticket) => {

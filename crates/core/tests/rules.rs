@@ -17,6 +17,7 @@ mod reading;
 mod recovery;
 mod refusing;
 mod retaining;
+mod rewinding;
 mod rewriting;
 mod undeleting;
 mod verifying;

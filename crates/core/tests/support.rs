@@ -10,6 +10,7 @@ use ottla_core::groups::{
 };
 use ottla_core::offsets::{CommitOffsetsReply, DeleteOffsetsReply, OffsetCommand, StageOffsetsReply};
 use ottla_core::partitions::{DeleteRecordsReply, PartitionCommand, ProduceReply, WriteTxnMarkersReply};
+use ottla_core::rewinds::{NoteReloadReply, RewindCommand, RewindGroupsReply};
 use ottla_core::transactions::{
     AbortTransactionReply, AddOffsetsToTxnReply, AddPartitionsToTxnReply, EndTxnReply, InitProducerIdReply,
     TransactionCommand,
@@ -42,6 +43,8 @@ pub(crate) enum Answer {
     CommitOffsets(CommitOffsetsReply),
     StageOffsets(StageOffsetsReply),
     DeleteOffsets(DeleteOffsetsReply),
+    RewindGroups(RewindGroupsReply),
+    NoteReload(NoteReloadReply),
 }
 
 /// The input that carries a command under ticket number 0.
@@ -76,6 +79,8 @@ impl Tickets {
             | Input::Registry(_)
             | Input::Import(_)
             | Input::Outboxes(_) => {}
+            Input::Rewinds(RewindCommand::RewindGroups(_, ticket)) => note!(ticket, Answer::RewindGroups),
+            Input::Rewinds(RewindCommand::NoteReload(_, ticket)) => note!(ticket, Answer::NoteReload),
             Input::Catalog(command) => match command {
                 CatalogCommand::CreateTopics(_, ticket) => note!(ticket, Answer::CreateTopics),
                 CatalogCommand::CreateOffsetsTopic(..) => {}

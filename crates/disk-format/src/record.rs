@@ -14,6 +14,7 @@ mod outbox;
 mod partition;
 mod registry;
 mod restored;
+mod rewind;
 mod share_group;
 mod streams_group;
 mod time;
@@ -28,7 +29,7 @@ use crate::span::FieldValue;
 use field::Field;
 use ottla_types::record::{
     AclRecord, CatalogRecord, DelegationTokenRecord, GroupRecord, LogRecord, NodeRecord, OffsetRecord,
-    OutboxRecord, PartitionRecord, QuotaRecord, RegistryRecord, TransactionRecord, UserRecord,
+    OutboxRecord, PartitionRecord, QuotaRecord, RegistryRecord, RewindRecord, TransactionRecord, UserRecord,
 };
 
 /// Every kind of record with its frozen tag, the version that is written, its frozen name, and its place in
@@ -99,6 +100,9 @@ kinds! {
     40 0 ChangeNoted = ChangeNoted;
     41 0 TopicHidden = Catalog(CatalogRecord::TopicHidden);
     42 0 TopicUndeleted = Catalog(CatalogRecord::TopicUndeleted);
+    43 0 ProducersFenced = Rewinds(RewindRecord::ProducersFenced);
+    44 0 ProducersLinked = Rewinds(RewindRecord::ProducersLinked);
+    45 0 RewindChanged = Rewinds(RewindRecord::RewindChanged);
     48 0 GroupUpdated = Groups(GroupRecord::ClassicUpdated);
     49 0 GroupDeleted = Groups(GroupRecord::Deleted);
     50 0 ConsumerGroupUpdated = Groups(GroupRecord::ConsumerUpdated);

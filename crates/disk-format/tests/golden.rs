@@ -593,11 +593,21 @@ fn records() -> Vec<LogRecord> {
         vec![PermitChanged { transactional_id: "pipeline-1".to_owned(), permit: Permit::AllSteps }.into()],
         vec![witness_changed()],
         deletions(),
+        rewinds(),
         groups(),
         offsets(),
         outboxes(),
     ];
     [entries.concat(), registry(), rows(), registry_rows(), vec![hidden_topic_row()]].concat()
+}
+
+fn rewinds() -> Vec<LogRecord> {
+    use ottla_types::record::{ProducersFenced, ProducersLinked, RewindChanged};
+    vec![
+        ProducersFenced { below: ProducerId(7) }.into(),
+        ProducersLinked { group_id: "g".to_owned(), family: "pipeline-#".to_owned() }.into(),
+        RewindChanged { group_id: "g".to_owned(), awaited_members: Some(3) }.into(),
+    ]
 }
 
 fn witness_changed() -> LogRecord {

@@ -49,9 +49,8 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
         }
         Code::NoRewind => no_rewind(library),
         Code::RefusedCommit => {
-            "Check whether the output has the records from the time of the crash. If not, reset the group's offsets \
-             to before it. If the application continues without rewinding after a failed commit, remove this id from \
-             ottla.transactions.early.ack.pattern."
+            "If the group's lag keeps growing, restart the application, which then continues from the committed \
+             offsets. If it has no group, or uses assign(), check that it has repeated the failed transaction."
                 .to_owned()
         }
         Code::OutboxStopped => {

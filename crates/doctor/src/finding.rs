@@ -122,7 +122,7 @@ impl Code {
                 "A partition is read but never committed, so each restart may process its records again."
             }
             Code::RefusedCommit => {
-                "A commit was refused after several nodes crashed, which loses records unless the consumer rewinds."
+                "A transaction failed after a recovery or a crash of several nodes, so its input must be processed again."
             }
             Code::OutboxStopped => "An outbox has stopped, so its rows are not published.",
             Code::OutboxRecovered => {

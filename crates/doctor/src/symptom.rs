@@ -186,8 +186,8 @@ impl Evidence {
                 "This transaction wrote output for {records}, after a transaction with another id had committed them."
             ),
             Evidence::RefusedCommit { is_rewound } => format!(
-                "The leader and its witness were lost while steps of this producer were acknowledged early, so its \
-                 next commit failed. {}",
+                "A recovery, or the loss of the leader and its witness, may have lost steps of this producer, so its \
+                 next transaction failed. {}",
                 if is_rewound {
                     "The consumer then returned to the input of that transaction."
                 } else {

@@ -425,12 +425,24 @@ fn after_refused_commit(has_seen_offsets: bool, reaction: impl FnOnce(&mut Run))
     if has_seen_offsets {
         run.send(10);
     }
-    run.observer.lost_steps(&request(run.now, &run.id, run.producer));
+    run.observer.lost_steps(&request(run.now, &run.id, run.producer), &[]);
     reaction(&mut run);
     let findings = run.list();
     let finding = findings.iter().find(|finding| finding.code == Code::RefusedCommit).unwrap();
     assert_eq!((finding.transactional_id.as_deref(), finding.count), (Some("id"), 1));
     finding.severity
+}
+
+#[test]
+fn a_refusal_that_has_rewound_a_group_is_a_warning_until_the_group_gets_offsets() {
+    let mut run = Run::new();
+    let severity =
+        |run: &mut Run| run.list().iter().find(|one| one.code == Code::RefusedCommit).unwrap().severity;
+    run.observer.lost_steps(&request(run.now, &run.id, run.producer), &["group".to_owned()]);
+    run.observer.positions_requested(run.now, sender(), "group", [INPUT].into_iter());
+    assert_eq!(severity(&mut run), Severity::Warning, "its producer may be stuck");
+    run.process(11, Ending::Commit);
+    assert_eq!(severity(&mut run), Severity::Note);
 }
 
 #[test]

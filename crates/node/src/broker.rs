@@ -1,6 +1,7 @@
 //! A broker in this process: it is started from a configuration and stops when it is dropped.
 
 mod expiring;
+mod recalls;
 mod roles;
 mod testing;
 
@@ -56,14 +57,19 @@ impl Broker {
     /// # Errors
     /// The configuration is invalid, the address is in use, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
-        let sockets = Sockets::bind(config, &[])?;
+        let sockets = Sockets::bind(config, &[], None)?;
         let http = HttpSockets::bind(config, &sockets)?;
         let listeners = sockets.listeners();
         // While a node replays the log of a cluster, it refuses Kafka clients, so that they try the next node at once.
-        let sockets = Some(sockets).filter(|_| !config.is_cluster());
+        let sockets = Some(sockets).filter(|_| !config.is_cluster()).unwrap_or_default();
         let environment = Environment::default();
         let _standby = stand_by(config, &http, &environment.health)?;
-        let start = RoleStart::new(config, start_host(config, &environment)?, sockets, http, &listeners)?;
+        let start = RoleStart::new(
+            config,
+            start_host(config, &environment)?,
+            Sockets { http, ..sockets },
+            &listeners,
+        )?;
         Broker::serve(config.clone(), environment, Faults::default(), start)
     }
 

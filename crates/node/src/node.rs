@@ -42,7 +42,7 @@ pub(crate) struct Node {
     handle: Handle,
     threads: Option<(Runtime, Host, HostThread)>,
     /// None without a cluster.
-    key: Option<ClusterKey>,
+    pub(crate) key: Option<ClusterKey>,
     /// The host of the leader that this replica has become.
     successor: Option<RunningHost>,
     health: NodeHealth,

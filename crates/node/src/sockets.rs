@@ -21,14 +21,21 @@ pub(crate) struct Sockets {
 }
 
 impl Sockets {
-    /// Binds all sockets except the HTTP ones. `previous` has the listeners of the node's previous role.
-    pub(crate) fn bind(config: &Config, previous: &[ServedListener]) -> Result<Sockets, StartError> {
+    /// Binds all sockets except the HTTP ones. `previous` has the listeners of the node's previous role, and
+    /// `internal` is its socket for other nodes, whose address the log may name.
+    pub(crate) fn bind(
+        config: &Config,
+        previous: &[ServedListener],
+        internal: Option<(TcpListener, AdvertisedAddress)>,
+    ) -> Result<Sockets, StartError> {
         let settings = config.settings()?;
         let kafka = bind_listeners(config, &settings, previous)?;
         let listeners: Vec<_> = kafka.iter().map(|(_, served)| served.clone()).collect();
         ConsoleSettings::check(&settings, &listeners).map_err(refused)?;
-        let first = kafka.first().filter(|_| config.is_cluster());
-        let internal = first.map(|first| listen_internal(config, first)).transpose()?;
+        let internal = match kafka.first() {
+            Some(first) if config.is_cluster() && internal.is_none() => Some(listen_internal(config, first)?),
+            _ => internal,
+        };
         kafka.iter().try_for_each(|(socket, _)| set_backlog(socket, &settings))?;
         internal.iter().try_for_each(|(socket, _)| set_backlog(socket, &settings))?;
         Ok(Sockets { kafka, http: HttpSockets::default(), internal })

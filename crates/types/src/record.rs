@@ -20,6 +20,7 @@ mod outbox;
 mod partition;
 mod quota;
 mod registry;
+mod rewind;
 mod share_group;
 mod snapshot;
 mod streams_group;
@@ -64,6 +65,7 @@ pub use registry::{
     SchemaRestored, StoredSchema, SubjectConfigured, SubjectSettings, VersionRegistered, VersionsDeleted,
     VersionsRemoved,
 };
+pub use rewind::{ProducersFenced, ProducersLinked, RewindChanged, RewindRecord};
 pub use share_group::{
     DeliveriesUpdated, Delivery, DeliveryRange, PartitionDeliveries, RecordState, ShareGroupUpdated,
     ShareMember,
@@ -94,6 +96,8 @@ pub enum LogRecord {
     Groups(GroupRecord),
     /// A change to a group's offsets.
     Offsets(OffsetRecord),
+    /// A change to what rewinds a group.
+    Rewinds(RewindRecord),
     /// A change to an outbox.
     Outboxes(OutboxRecord),
     /// Who makes the destructive change that follows.
@@ -213,6 +217,11 @@ records! {
         OffsetsRetained(OffsetsRetained),
         OffsetsRestored(OffsetsRestored),
         StagedRestored(StagedRestored),
+    }
+    Rewinds(RewindRecord) {
+        ProducersFenced(ProducersFenced),
+        ProducersLinked(ProducersLinked),
+        RewindChanged(RewindChanged),
     }
     Outboxes(OutboxRecord) {
         Updated(OutboxUpdated),

@@ -358,6 +358,7 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("checks of progress", get(&figures.progress_checks)),
         ("registrations", get(&figures.registrations)),
         ("recoveries", get(&figures.recoveries)),
+        ("skipped records", get(&figures.skipped_records)),
         ("instants restored", get(&figures.restores)),
         ("aborts in restored copies", get(&figures.restored_aborts)),
     ]

@@ -28,8 +28,11 @@ pub(crate) async fn exercise(world: &Arc<World>, random: &mut Random) {
     world.set_calm(false);
     let mut workers = JoinSet::new();
     let mut others = JoinSet::new();
+    let reaction = pipeline::Reaction::of_seed(world.plan.seed);
+    for number in 0..reaction.workers() {
+        workers.spawn(pipeline::run(Arc::clone(world), number, reaction, random.fork()));
+    }
     for number in 0..2 {
-        workers.spawn(pipeline::run(Arc::clone(world), number, random.fork()));
         others.spawn(writers::send(Arc::clone(world), number, random.fork()));
         others.spawn(writers::transact(Arc::clone(world), number, random.fork()));
     }

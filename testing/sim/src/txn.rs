@@ -69,6 +69,8 @@ pub(crate) struct Producer {
     /// Only a producer that behaves as librdkafka has them.
     purges: Option<Purges>,
     early: EarlyAcks,
+    /// The last error that a request got.
+    pub(crate) last_error: Option<ErrorCode>,
 }
 
 impl Producer {
@@ -87,6 +89,7 @@ impl Producer {
             begun: None,
             rivals: false,
             early: EarlyAcks::default(),
+            last_error: None,
         }
     }
 
@@ -369,13 +372,11 @@ impl Producer {
 
     /// The reaction to an error code. Some codes must never be sent to a client without a fault.
     fn trouble(&mut self, code: ErrorCode, doubt: bool, what: &str) -> Trouble {
+        self.last_error = Some(code);
         let world = self.client.world.clone();
         world.say(format_args!("{}: {what} is answered {}", self.client.name, code.name()));
         match code {
-            ErrorCode::ILLEGAL_GENERATION
-            | ErrorCode::UNKNOWN_MEMBER_ID
-            | ErrorCode::REBALANCE_IN_PROGRESS
-            | ErrorCode::FENCED_INSTANCE_ID => return Trouble::Rejoin,
+            _ if ends_generation(code) => return Trouble::Rejoin,
             ErrorCode::TRANSACTION_ABORTABLE => return Trouble::Abort,
             _ => {}
         }
@@ -407,6 +408,16 @@ impl Producer {
     fn ran_out(&self) -> bool {
         self.begun.is_some_and(|begun| begun.elapsed() + ms(1) >= ms(self.timeout))
     }
+}
+
+pub(crate) fn ends_generation(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::ILLEGAL_GENERATION
+            | ErrorCode::UNKNOWN_MEMBER_ID
+            | ErrorCode::REBALANCE_IN_PROGRESS
+            | ErrorCode::FENCED_INSTANCE_ID
+    )
 }
 
 fn offsets_from(base: i64, values: &[Fresh]) -> impl Iterator<Item = (Value, i64)> {

@@ -131,7 +131,7 @@ fn t_308_no_commit_is_refused_while_the_witness_survives() {
 #[test]
 fn c_51_clients_that_keep_running_through_recoveries_lose_only_the_end_of_the_log() {
     let totals = totals(ottla_sim::RECOVERY_SEEDS, 3);
-    for name in ["recoveries", "commits", "fenced", "registrations"] {
+    for name in ["recoveries", "commits", "fenced", "registrations", "skipped records"] {
         assert!(totals[name] > 0, "no {name}");
     }
 }

@@ -4,9 +4,9 @@
 use super::common::authorization::{
     CLUSTER_DENIED, TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict,
 };
-use super::common::diagnosis;
 use super::common::partition_lookup;
 use super::common::subject::{self, Partition, Reason, TransactionalId};
+use super::common::{diagnosis, rewinds};
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -109,6 +109,9 @@ pub(crate) async fn answer(
                 producer,
                 ErrorCode(first.partition_error_code),
             );
+            if first.partition_error_code != 0 {
+                rewinds::before_refusal(ctx, session, &only.transactional_id, producer).await?;
+            }
         }
         return Ok(AddPartitionsToTxnResponse {
             results_by_topic_v3_and_below: results,

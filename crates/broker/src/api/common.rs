@@ -21,6 +21,7 @@ pub(super) mod partition_lists;
 pub(super) mod partition_lookup;
 pub(super) mod quota_entity;
 pub(super) mod raft_voter;
+pub(super) mod rewinds;
 pub(super) mod subject;
 pub(super) mod token_caller;
 pub(super) mod topic_error;

@@ -16,6 +16,7 @@ use super::common::illegal_sasl_state;
 use super::{APIS, Api, Order, Repeat, api_versions, sasl_authenticate};
 use crate::context::{Context, Role};
 use crate::limits::FrameBounds;
+use crate::net::SilenceWatch;
 use crate::net::WriteInFlight;
 use crate::net::{BeginError, ConnectionEvent, ConnectionInfo, Overlap, Reply, ReplyFuture, RequestHandler};
 use crate::observe::trace::{Arrival, Recording};
@@ -171,6 +172,10 @@ impl RequestHandler for Dispatch {
 
     fn close(&self, listed: &ListedSession) {
         listed.session.close();
+    }
+
+    fn watch_silence(&self, listed: &ListedSession) -> Option<SilenceWatch> {
+        super::add_offsets_to_txn::watch_offsets(&self.context, &listed.session)
     }
 
     fn detach(&self, listed: &ListedSession) -> Option<ListedSession> {

@@ -2,7 +2,7 @@
 
 use super::common::authorization::{TRANSACTIONAL_ID_DENIED, Verdict};
 use super::common::subject::TransactionalId;
-use super::common::{diagnosis, early_acks};
+use super::common::{diagnosis, early_acks, rewinds};
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::{Session, Workaround};
@@ -12,13 +12,7 @@ use ottla_types::acl::Operation;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::{EndTxnRequest, EndTxnResponse};
-use std::time::{Duration, Instant};
-use tokio::time::sleep;
-
-/// A fenced Streams thread leaves its group and joins as a new member. It skips the LeaveGroup request if its consumer
-/// has not found the coordinator since the crash, and then waits 45 s for its own old session to expire. This delay
-/// is well above the consumer's longest reconnect backoff, which is one second by default.
-const STREAMS_FENCING_DELAY: Duration = Duration::from_secs(2);
+use std::time::Instant;
 
 /// Needs WRITE on the transactional id (S-331).
 pub(crate) fn authorize(
@@ -69,20 +63,19 @@ pub(crate) async fn answer(
             let producer = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
             if matches!(refusal.error, EndError::StepsLost | EndError::InDoubt) {
                 if request.committed {
-                    report_refused_commit(ctx, session, &request.transactional_id, producer);
+                    report_refused_commit(ctx, &request.transactional_id);
                 }
-                if session.needs(Workaround::FenceRefusedCommit) {
-                    sleep(STREAMS_FENCING_DELAY).await;
-                }
+                rewinds::rewind(ctx, session, &request.transactional_id, producer).await?;
             } else {
                 diagnosis::refusal(ctx, session, &request.transactional_id, producer, code);
+                rewinds::before_refusal(ctx, session, &request.transactional_id, producer).await?;
             }
             EndTxnResponse { error_code: code.0, ..Default::default() }
         }
     })
 }
 
-fn report_refused_commit(ctx: &Context, session: &Session, transactional_id: &str, producer: ProducerKey) {
+fn report_refused_commit(ctx: &Context, transactional_id: &str) {
     ctx.metrics().refused_commits.add(1);
     if let Some(suppressed) = ctx.host.settings().early_acks.refusal_warnings.admit(Instant::now()) {
         let suppressed = (suppressed > 0).then_some(suppressed);
@@ -92,8 +85,6 @@ fn report_refused_commit(ctx: &Context, session: &Session, transactional_id: &st
             "refused the commit of a transaction that may have lost steps"
         );
     }
-    let refused = diagnosis::request(ctx, session, transactional_id, producer);
-    ctx.host.live().observe(|observer| observer.lost_steps(&refused));
 }
 
 fn code(error: EndError, version: i16, session: &Session) -> ErrorCode {

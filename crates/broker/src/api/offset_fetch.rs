@@ -4,7 +4,7 @@
 mod query;
 
 use super::common::authorization::{GROUP_DENIED, TOPIC_DENIED, TopicChecks, Verdict, take_denied};
-use super::common::diagnosis;
+use super::common::{diagnosis, rewinds};
 use crate::context::Context;
 use crate::host::HostError;
 use crate::security::authorizer::{Resource, Rights};
@@ -114,6 +114,9 @@ pub(crate) async fn answer(
     // A request for all topics returns only those that the client may describe (S-312).
     let is_visible = |topic: &str| rights.probes(Operation::Describe, Resource::Topic(topic));
     let is_of_consumer = matches!(&groups[..], [only] if only.topics.is_some());
+    if is_of_consumer && require_stable {
+        rewinds::note_reload(ctx, session, &groups[0].group_id).await?;
+    }
     let groups = query.read(ctx, groups, is_visible).await?;
     if let Some(group) = groups.first().filter(|_| is_of_consumer) {
         diagnosis::positions_requested(ctx, session, group);

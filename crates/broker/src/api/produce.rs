@@ -20,6 +20,7 @@ use super::common::authorization::{
     TOPIC_DENIED, TRANSACTIONAL_ID_DENIED, TopicChecks, Verdict, take_denied,
 };
 use super::common::diagnosis::TransactionalBatches;
+use super::common::rewinds;
 use super::common::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
 use crate::context::{Context, to_topic_id};
@@ -450,7 +451,11 @@ impl BatchChecks {
                 Ok(appended) => Ok(appended.base_offset.0),
                 Err(refusal) => Err(refusal.code),
             });
+            let producer = batches.producer;
             batches.report(ctx, session, transactional_id, offsets);
+            if results.iter().any(Result::is_err) {
+                Box::pin(rewinds::before_refusal(ctx, session, transactional_id, producer)).await?;
+            }
         }
         let mute = i32::try_from(mute.0).unwrap_or(i32::MAX);
         Ok(SubmitOutcome { results, of_request, mute })

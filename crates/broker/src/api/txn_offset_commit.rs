@@ -6,9 +6,9 @@ use super::common::authorization::{GROUP_DENIED, TRANSACTIONAL_ID_DENIED, Verdic
 use super::common::committed_rows::{
     OtherOffsetError, authorize_topics, offset_code, refuse_all, response_topics, topic_offsets,
 };
-use super::common::diagnosis;
 use super::common::group_member::member_ref;
 use super::common::subject::TransactionalId;
+use super::common::{diagnosis, rewinds};
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -68,6 +68,10 @@ pub(crate) async fn answer(
     let submitted = Instant::now();
     let results = ctx.host.submit(stage).await?;
     diagnosis::step_answered(ctx, &request.transactional_id, submitted);
+    if results.iter().flatten().any(Result::is_err) {
+        let producer = ProducerKey { id: request.producer_id, epoch: request.producer_epoch };
+        rewinds::before_refusal(ctx, session, &request.transactional_id, producer).await?;
+    }
     let owner = TransactionalId(&request.transactional_id);
     let topics = response_topics(ctx, &owner, &request.topics, results, |error| code(error, version));
     let response = TxnOffsetCommitResponse { topics, ..Default::default() };

@@ -159,7 +159,7 @@ impl Leader {
             PrivateService::Objects => ended(objects::serve(host, stream, request).await),
             PrivateService::Jobs => ended(jobs::serve(host, stream, request).await),
             PrivateService::Witness => ended(self.witness.serve(&self.context, stream, request).await),
-            PrivateService::Recall => respond_to_recall(&self.monitor, stream, request).await,
+            PrivateService::Recall => respond_to_recall(&self.monitor.witness, stream, request).await,
             PrivateService::Registry => Registry::new(&self.context).serve_replica(stream, request).await,
             PrivateService::Findings => findings::serve_replica(host, stream, request).await,
             PrivateService::Health => reports::respond(&self.monitor, stream, request).await,

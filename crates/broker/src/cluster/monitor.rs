@@ -14,7 +14,7 @@ use std::convert::Infallible;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep};
 
 const TICK: Duration = Duration::from_millis(250);
@@ -28,6 +28,8 @@ pub(super) struct Monitor {
     /// Where this node accepts other nodes.
     pub(super) address: NodeAddress,
     pub(super) witness: WitnessMemory,
+    /// On a replica: set when it is about to stop, and must not be the witness.
+    pub(super) is_retiring: watch::Sender<bool>,
     /// On the leader: the replicas that have a session.
     pub(super) sessions: AtomicUsize,
     pub(super) posts_notices: AtomicBool,
@@ -55,6 +57,7 @@ impl Monitor {
             reader: reader.clone(),
             key,
             address,
+            is_retiring: watch::Sender::new(false),
             sessions: AtomicUsize::new(0),
             posts_notices: AtomicBool::new(false),
             start: Instant::now(),

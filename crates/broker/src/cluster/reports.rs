@@ -6,20 +6,17 @@ use super::monitor::Monitor;
 use super::witness::respond_to_recall;
 use crate::observe::node_health::NodeState;
 use crate::peers::network::{PeerListener, PeerStream};
-use crate::peers::requests::{self, LiveNodes, PeerRequest, in_time};
+use crate::peers::requests::{self, LiveNodes, PeerRequest};
 use crate::peers::service::{PrivateService, Service};
 use crate::timing::{HEARTBEAT, REPORT_TIMEOUT};
 use ottla_types::record::NodeAddress;
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
-use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 /// For how many intervals a new leader tries to reach its predecessor.
 const ANNOUNCEMENTS: usize = 20;
-/// The connections that a replica serves at once.
-const MAX_CONNECTIONS: usize = 64;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct ReportMessage {
@@ -155,28 +152,15 @@ pub(super) async fn announce_takeover(monitor: &Monitor, predecessor: &NodeAddre
 /// On a replica: responds to the nodes that are cut off from the leader and look for each other, and to a new leader
 /// that recalls its witness.
 pub(super) async fn accept_reports(monitor: Arc<Monitor>, mut listener: PeerListener) -> Infallible {
-    let mut connections = JoinSet::new();
-    loop {
-        let Ok(socket) = listener.accept().await else {
-            // The process may have no file descriptor left.
-            sleep(HEARTBEAT).await;
-            continue;
-        };
-        while connections.try_join_next().is_some() {}
-        if connections.len() == MAX_CONNECTIONS {
-            continue;
-        }
+    let key = monitor.key.clone();
+    let serve = move |stream, request: PeerRequest| {
         let monitor = Arc::clone(&monitor);
-        connections.spawn(in_time(async move {
-            let mut stream = monitor.key.accept(socket).await?;
-            let request = PeerRequest::read(&mut stream).await?;
+        async move {
             match request.service()? {
                 Service::Private(PrivateService::Health) => respond(&monitor, stream, request).await,
-                Service::Private(PrivateService::Recall) => {
-                    respond_to_recall(&monitor, stream, request).await
-                }
-                _ => Ok(()),
+                _ => respond_to_recall(&monitor.witness, stream, request).await,
             }
-        }));
-    }
+        }
+    };
+    requests::serve_each(&key, &mut listener, serve).await
 }

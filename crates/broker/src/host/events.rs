@@ -6,7 +6,8 @@ use ottla_core::Shard;
 use ottla_core::catalog::{BrokerConfigs, Topic};
 use ottla_store::Log;
 use ottla_types::record::{
-    CatalogRecord, GroupRecord, LogRecord, LogStartMoved, PartitionRecord, Permit, TransactionRecord,
+    CatalogRecord, GroupRecord, LogRecord, LogStartMoved, PartitionRecord, Permit, RewindRecord,
+    TransactionRecord,
 };
 use std::time::Instant;
 use tracing::{info, warn};
@@ -44,6 +45,15 @@ impl EventLog {
                 let transactional_id = &changed.transactional_id;
                 limited(&self.revocations, |suppressed| {
                     warn!(target: TARGET, transactional_id, suppressed, "the leader and its witness were lost, and with them perhaps steps that were acknowledged early; the next commit of this producer will fail");
+                });
+            }
+            LogRecord::Rewinds(RewindRecord::RewindChanged(changed)) => {
+                let group = &changed.group_id;
+                limited(&self.rebalances, |suppressed| match changed.awaited_members {
+                    Some(members) => {
+                        info!(target: TARGET, group, members, suppressed, "rewinding a group, because a transaction of it has failed")
+                    }
+                    None => info!(target: TARGET, group, suppressed, "the rewind of a group has ended"),
                 });
             }
             LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)) if !ended.marker.commit => {

@@ -1,5 +1,8 @@
 //! Nobody waits for the records of a step that was acknowledged early. They stay in the log's open group for a moment,
 //! so that they share the write of their commit.
+//!
+//! A producer does wait until the witness has confirmed them. If that takes half as long as a write, the write begins,
+//! so a slow witness costs a step at most that half.
 
 use ottla_types::{LogPosition, Millis};
 
@@ -7,6 +10,8 @@ use ottla_types::{LogPosition, Millis};
 const MAX_TIME: Millis = Millis(50);
 /// More would make the write of the commit noticeably slower.
 const MAX_BYTES: u64 = 512 << 10;
+/// The usual time of a write is the average of about this many.
+const AVERAGED_WRITES: i64 = 8;
 
 /// Decides whether a turn ends without asking the log to write.
 #[derive(Debug, Default)]
@@ -15,6 +20,12 @@ pub(super) struct Linger {
     start: Option<(Millis, LogPosition)>,
     /// This turn has appended a record or held a reply that must not wait.
     is_urgent: bool,
+    /// Since when the oldest of those replies has been waiting for the witness, if one is.
+    unconfirmed_since: Option<Millis>,
+    /// The write that is being timed: when it was asked for, and where it ends.
+    timed_write: Option<(Millis, LogPosition)>,
+    /// [`AVERAGED_WRITES`] times the usual time of a write, in milliseconds.
+    write_time_sum: Option<i64>,
 }
 
 impl Linger {
@@ -23,19 +34,38 @@ impl Linger {
         self.is_urgent |= end.0 - start.0 >= MAX_BYTES;
     }
 
+    /// `oldest` is the time of the first reply that still waits for the witness.
+    pub(super) fn note_confirmations(&mut self, oldest: Option<Millis>) {
+        self.unconfirmed_since = oldest.zip(self.start).map(|(oldest, (start, _))| oldest.max(start));
+    }
+
     pub(super) fn note_urgency(&mut self) {
         self.is_urgent = true;
     }
 
-    pub(super) fn deadline(&self) -> Option<Millis> {
-        self.start.map(|(since, _)| since.after(MAX_TIME))
+    pub(super) fn became_durable(&mut self, now: Millis, position: LogPosition) {
+        if let Some((begun, _)) = self.timed_write.take_if(|(_, end)| *end <= position) {
+            // An outage must not make the next steps patient.
+            let time = now.since(begun).0.min(2 * MAX_TIME.0);
+            let sum = self.write_time_sum.unwrap_or(time * AVERAGED_WRITES);
+            self.write_time_sum = Some(sum - sum / AVERAGED_WRITES + time);
+        }
     }
 
-    /// Returns whether the log should write.
-    pub(super) fn end_turn(&mut self, now: Millis) -> bool {
+    pub(super) fn deadline(&self) -> Option<Millis> {
+        let patience = self.write_time_sum.map_or(MAX_TIME, |sum| Millis((sum / AVERAGED_WRITES / 2).max(1)));
+        let for_witness = self.unconfirmed_since.map(|since| since.after(patience));
+        self.start.map(|(since, _)| since.after(MAX_TIME)).into_iter().chain(for_witness).min()
+    }
+
+    /// Returns whether the log should write. `end` is its end, if that is not durable.
+    pub(super) fn end_turn(&mut self, now: Millis, end: Option<LogPosition>) -> bool {
         let writes = self.is_urgent || self.deadline().is_none_or(|deadline| now >= deadline);
         if writes {
-            *self = Linger::default();
+            self.start = None;
+            self.is_urgent = false;
+            self.unconfirmed_since = None;
+            self.timed_write = self.timed_write.or(end.map(|end| (now, end)));
         }
         writes
     }
@@ -47,22 +77,34 @@ mod tests {
 
     fn lingering() -> Linger {
         let mut linger = Linger::default();
-        assert!(linger.end_turn(Millis(0)));
+        assert!(linger.end_turn(Millis(0), None));
         linger.note_early_reply(Millis(0), LogPosition(100));
         linger.note_early_reply(Millis(40), LogPosition(200));
-        assert!(!linger.end_turn(Millis(49)));
+        assert!(!linger.end_turn(Millis(49), None));
         linger
     }
 
     #[test]
     fn early_steps_are_written_when_they_are_old_or_large_or_somebody_waits() {
-        assert!(lingering().end_turn(MAX_TIME));
+        assert!(lingering().end_turn(MAX_TIME, None));
         let mut linger = lingering();
         linger.note_early_reply(Millis(49), LogPosition(100 + MAX_BYTES));
-        assert!(linger.end_turn(Millis(49)));
+        assert!(linger.end_turn(Millis(49), None));
         let mut linger = lingering();
         linger.note_urgency();
-        assert!(linger.end_turn(Millis(49)));
+        assert!(linger.end_turn(Millis(49), None));
         assert_eq!(linger.deadline(), None);
+    }
+
+    #[test]
+    fn a_step_waits_for_its_witness_half_as_long_as_a_write_takes() {
+        let mut linger = Linger::default();
+        assert!(linger.end_turn(Millis(0), Some(LogPosition(50))));
+        linger.became_durable(Millis(6), LogPosition(50));
+        linger.note_early_reply(Millis(10), LogPosition(100));
+        linger.note_confirmations(Some(Millis(10)));
+        assert_eq!(linger.deadline(), Some(Millis(13)));
+        linger.note_confirmations(None);
+        assert_eq!(linger.deadline(), Some(Millis(60)));
     }
 }

@@ -84,6 +84,7 @@ impl LiveAccess {
             | LogRecord::Groups(_)
             | LogRecord::Offsets(_)
             | LogRecord::Import(_)
+            | LogRecord::Rewinds(_)
             | LogRecord::Outboxes(_)
             | LogRecord::ChangeNoted(_)
             | LogRecord::Quotas(_)

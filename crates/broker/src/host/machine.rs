@@ -465,7 +465,7 @@ impl Machine {
         if reply.is_early() && self.log_keeps_up() {
             let stamp = self.log.end();
             self.linger.note_early_reply(self.last_turn, stamp);
-            return self.witness.hold(stamp, DelayedSend::Reply(pending, reply, traced));
+            return self.witness.hold(self.last_turn, stamp, DelayedSend::Reply(pending, reply, traced));
         }
         self.hold(DelayedSend::Reply(pending, reply, traced));
     }
@@ -491,6 +491,7 @@ impl Machine {
     pub(super) fn serve_witness(&mut self) {
         let early = self.witness.release(self.durable, &mut self.deliveries.answers);
         self.metrics.early_acks.add(early);
+        self.linger.note_confirmations(self.witness.oldest_reply());
     }
 
     fn release(&mut self) {
@@ -512,6 +513,7 @@ impl Machine {
         }
         self.durable = position;
         self.witness.became_durable(position);
+        self.linger.became_durable(now, position);
         self.step(now, Input::Durable(position));
         self.shard.watchers().log_advanced();
         self.release();

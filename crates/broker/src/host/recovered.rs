@@ -44,6 +44,7 @@ pub fn end_recovered_log(bucket: BucketOptions, now: Millis) -> Result<Recovered
     if let Some(record) = shard.nodes().raise_to_base_level() {
         append(&mut log, &record)?;
     }
+    shard.keep_to_level();
     let fenced = fence_clients(&mut shard, &mut log, now, nonce)?;
     let next = (shard.needed_objects().next + SKIPPED_OBJECTS).min(ObjectAddress::NUMBERS);
     append(&mut log, &ObjectsReserved { next }.into())?;

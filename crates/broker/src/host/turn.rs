@@ -28,7 +28,8 @@ impl Machine {
 
     /// Returns the part of a turn that runs after the lock is released.
     pub(super) fn follow_up(&mut self) -> impl FnOnce() + use<> {
-        self.deliveries.take(self.linger.end_turn(self.last_turn))
+        let unwritten = Some(self.log.reply_position()).filter(|end| *end > self.durable);
+        self.deliveries.take(self.linger.end_turn(self.last_turn, unwritten))
     }
 
     /// Handles queued commands and any work that is due. The caller then makes the deliveries. Returns false if the

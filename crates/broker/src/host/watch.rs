@@ -102,6 +102,7 @@ impl Watchers {
             | LogRecord::Acls(_)
             | LogRecord::Users(_)
             | LogRecord::Import(_)
+            | LogRecord::Rewinds(_)
             | LogRecord::Outboxes(_)
             | LogRecord::ChangeNoted(_)
             | LogRecord::Quotas(_)

@@ -9,8 +9,8 @@
 //! no traffic, and a record that becomes durable first is never sent.
 
 use super::deliveries::DelayedSend;
-use ottla_types::LogPosition;
 use ottla_types::record::{LogRecord, PartitionRecord, TransactionRecord};
+use ottla_types::{LogPosition, Millis};
 use std::collections::VecDeque;
 use tokio::sync::oneshot;
 
@@ -62,6 +62,7 @@ struct RecordStream {
 
 struct EarlyReply {
     stamp: LogPosition,
+    since: Millis,
     /// How many records the witness must confirm. None once it is dismissed, and only the log can release the reply.
     needed: Option<u64>,
     send: DelayedSend,
@@ -122,12 +123,17 @@ impl WitnessFeed {
     }
 
     /// Holds a reply until the witness has all records so far, or the log is durable up to `stamp`.
-    pub(super) fn hold(&mut self, stamp: LogPosition, send: DelayedSend) {
+    pub(super) fn hold(&mut self, now: Millis, stamp: LogPosition, send: DelayedSend) {
         let needed = self.stream.as_mut().map(|stream| {
             stream.wanted = stream.end();
             stream.wanted
         });
-        self.replies.push_back(EarlyReply { stamp, needed, send });
+        self.replies.push_back(EarlyReply { stamp, since: now, needed, send });
+    }
+
+    /// Since when the oldest reply has been held.
+    pub(super) fn oldest_reply(&self) -> Option<Millis> {
+        self.replies.front().map(|reply| reply.since)
     }
 
     /// A poll of a dismissed witness is dropped, which ends its connection.

@@ -20,6 +20,7 @@ use super::response_writer::ResponseWriter;
 use super::takeover::Takeover;
 use super::{
     BeginError, ConnectionInfo, Overlap, Reply, ReplyFuture, RequestBudget, RequestCharge, RequestHandler,
+    SilenceWatch,
 };
 use crate::Limits;
 use crate::observe::trace::{Arrival, Recording};
@@ -100,6 +101,7 @@ pub(crate) struct Connection<H: RequestHandler, R, W> {
     muted_until: Option<Instant>,
     /// [`RequestHandler::unmutes`] when the connection was muted.
     unmutes: u64,
+    silence_watch: Option<SilenceWatch>,
     stopping: bool,
     takeover: Takeover,
     reset: Reset,
@@ -144,6 +146,7 @@ where
             deadline: None,
             muted_until: None,
             unmutes: 0,
+            silence_watch: None,
             stopping: false,
             reset: Reset::default(),
         }
@@ -215,6 +218,7 @@ where
                 self.muted_until = None;
                 Ok(())
             }
+            why = watched(&mut self.silence_watch) => Err(CloseReason::Normal(why)),
         }
     }
 
@@ -328,6 +332,7 @@ where
         reader: RequestReader<R>,
         next: Result<NextRequest, ReadError>,
     ) -> Result<(), CloseReason> {
+        self.silence_watch = None;
         match next {
             Ok(NextRequest::Whole(mut request)) => {
                 request.received = self.handler.is_recording().then(std::time::Instant::now);
@@ -392,6 +397,7 @@ where
         }
         self.writer.flush(self.limits.write_stall).await?;
         self.reset.count_responses(responses);
+        self.silence_watch = self.handler.watch_silence(&self.session);
         recordings.into_iter().for_each(|recording| recording.written());
         match refused {
             Some(why) => Err(CloseReason::Refused(why)),
@@ -434,6 +440,11 @@ fn next_reply(pending: &mut VecDeque<PendingRequest>, cx: &mut Context<'_>) -> O
         PendingRequest { progress: Progress::Done(reply), recording, .. } => Some((reply, recording)),
         PendingRequest { progress: Progress::Running(_), .. } => None,
     }
+}
+
+/// Never completes without a watch.
+async fn watched(watch: &mut Option<SilenceWatch>) -> &'static str {
+    poll_fn(|cx| watch.as_mut().map_or(Poll::Pending, |watch| watch.as_mut().poll(cx))).await
 }
 
 /// Waits for the request that is being read. Never completes if none is.

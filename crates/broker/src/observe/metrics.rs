@@ -332,6 +332,7 @@ impl Metrics {
             | LogRecord::Offsets(_)
             | LogRecord::SnapshotReached(_)
             | LogRecord::Import(_)
+            | LogRecord::Rewinds(_)
             | LogRecord::Outboxes(_)
             | LogRecord::TimeMarked(_) => {}
             LogRecord::Acls(_) | LogRecord::Users(_) | LogRecord::Quotas(_) | LogRecord::ChangeNoted(_) => {}

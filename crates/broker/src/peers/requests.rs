@@ -1,18 +1,23 @@
 //! Requests between nodes. They are Kafka's own messages, so the codec and the microscope know them.
 
+use super::network::PeerListener;
 use super::network::{ClusterKey, PeerStream};
 use super::service::{PrivateService, Service};
+use crate::timing::HEARTBEAT;
 use crate::timing::PEER_TIMEOUT;
 use bytes::{BufMut, Bytes, BytesMut};
 use ottla_types::record::{Node, NodeAddress};
 use ottla_wire::frame::{self, Frame, RequestHeader};
 use ottla_wire::messages::{EnvelopeRequest, EnvelopeResponse};
 use ottla_wire::{Message, Reader, Request, Response, Text};
+use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 /// Bytes of the length prefix of a frame.
 const PREFIX: usize = 4;
@@ -189,6 +194,33 @@ impl PeerRequest {
     pub(crate) async fn respond(&self, stream: &mut PeerStream, response: &impl Response) -> io::Result<()> {
         let frame = frame::response(self.header.correlation_id, response, self.header.api_version);
         write_frame(stream, frame.map_err(io::Error::other)?).await
+    }
+}
+
+/// Accepts other nodes on behalf of a node that does not lead, and serves the first request of each connection.
+pub(crate) async fn serve_each<F: Future<Output = io::Result<()>> + Send>(
+    key: &ClusterKey,
+    listener: &mut PeerListener,
+    serve: impl Fn(PeerStream, PeerRequest) -> F + Clone + Send + 'static,
+) -> Infallible {
+    const MAX_CONNECTIONS: usize = 64;
+    let mut connections = JoinSet::new();
+    loop {
+        let Ok(socket) = listener.accept().await else {
+            // The process may have no file descriptor left.
+            sleep(HEARTBEAT).await;
+            continue;
+        };
+        while connections.try_join_next().is_some() {}
+        if connections.len() == MAX_CONNECTIONS {
+            continue;
+        }
+        let (key, serve) = (key.clone(), serve.clone());
+        connections.spawn(in_time(async move {
+            let mut stream = key.accept(socket).await?;
+            let request = PeerRequest::read(&mut stream).await?;
+            serve(stream, request).await
+        }));
     }
 }
 

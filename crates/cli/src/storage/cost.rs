@@ -53,6 +53,9 @@ pub(crate) struct Cost {
     /// Assume that those pipelines match ottla.transactions.early.ack.pattern.
     #[arg(long, requires = "transactions")]
     early_acks: bool,
+    /// Assume that those pipelines are Kafka Streams, which gets early acknowledgements unless the write path is cheap.
+    #[arg(long, requires = "transactions")]
+    streams: bool,
     /// Assume that the cluster has a WAL. Requests to the WAL's store are not included.
     #[arg(long, conflicts_with = "http")]
     with_wal: bool,
@@ -123,8 +126,9 @@ impl Cost {
                 let zones = self.zones.into();
                 let put_seconds = f64::from(self.put_ms) / 1e3;
                 let request_bytes = self.request_bytes.into();
+                let write_path = WritePath::named(&self.write_path);
                 let load = Load {
-                    write_path: WritePath::named(&self.write_path),
+                    write_path,
                     groups: self.groups.into(),
                     bytes_per_second,
                     request_bytes,
@@ -133,7 +137,7 @@ impl Cost {
                     put_seconds,
                     producers_wait: self.waiting_producers || self.transactions.is_some(),
                     transactions_per_second: self.transactions.map(f64::from),
-                    has_early_acks: self.early_acks,
+                    has_early_acks: self.early_acks || (self.streams && write_path != WritePath::Cheap),
                     has_wal: self.with_wal,
                     partitions: self.partitions.into(),
                     backlog_bytes_per_second: self.backlog_rate.unwrap_or(0.0),

@@ -481,7 +481,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         Kind::Text,
         "",
         "a regular expression for the transactional ids whose steps are acknowledged once a second node holds \
-         them, so that only the commit waits for the bucket. It needs a cluster of at least two nodes",
+         them, so that only the commit waits for the bucket. Kafka Streams gets this anyway, unless the value is off. It \
+         needs a cluster of at least two nodes",
     ),
     dynamic(
         "producer.id.expiration.ms",

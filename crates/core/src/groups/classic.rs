@@ -235,6 +235,10 @@ impl ClassicGroup {
         self.leader.as_deref() == Some(member_id)
     }
 
+    pub(super) fn has_consumer_at(&self, client_host: &str) -> bool {
+        self.is_consumer() && self.members.values().any(|member| member.facts.client_host == client_host)
+    }
+
     /// The number of members with a pending JoinGroup.
     pub(super) fn joining_count(&self) -> usize {
         self.index.joining

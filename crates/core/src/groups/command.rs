@@ -383,9 +383,12 @@ pub enum CommitFencing {
     OldVersion,
     /// The member's generation has no assignment yet.
     RebalanceInProgress,
+    /// The request names no member, and the group's consumers have not all reloaded their offsets (T-312).
+    Rewinding,
 }
 
 words! { CommitFencing:
+    CommitFencing::Rewinding => "a transaction of this group has failed, so its consumers must first reload their offsets",
     CommitFencing::UnknownGroup => "a generation was specified, but there is no such group",
     CommitFencing::ShareGroup => "a share group has no committed offsets",
     CommitFencing::UnknownMember => "the member is not in the group",

@@ -146,6 +146,10 @@ impl ConsumerGroup {
         self.epochs
     }
 
+    pub(super) fn has_member_at(&self, client_host: &str) -> bool {
+        self.members.values().any(|member| member.metadata.client_host == client_host)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.members.is_empty()
     }

@@ -3,8 +3,8 @@
 use super::group::{ByPartition, offset_bytes};
 use super::{
     CommitOffsets, CommitOffsetsReply, DeleteOffsets, DeleteOffsetsError, DeleteOffsetsReply, NewOffset,
-    OffsetCommand, OffsetDeleteError, OffsetError, Offsets, Others, StageOffsets, StageOffsetsReply,
-    TopicOffsets,
+    OffsetCommand, OffsetDeleteError, OffsetError, Offsets, Others, Rewinding, StageOffsets,
+    StageOffsetsReply, TopicOffsets,
 };
 use crate::catalog::{Catalog, Topic};
 use crate::effect::Effects;
@@ -12,6 +12,7 @@ use crate::groups::{CommitKind, MemberRef, empty_group_bytes};
 use crate::hash::offsets_partition;
 use crate::memory::{Growth, NoMemory, Room};
 use crate::refusal::{Facts, Rejection};
+use crate::rewinds;
 use crate::topic_index::TopicIndex;
 use crate::transactions::{TransactionCheck, TransactionClaim};
 use ottla_types::record::{
@@ -31,6 +32,7 @@ impl Offsets {
         now: Millis,
         command: OffsetCommand,
         mut others: Others<'_>,
+        rewinding: Rewinding<'_>,
         out: &mut Effects,
     ) {
         match command {
@@ -39,7 +41,7 @@ impl Offsets {
                 out.reply(ticket, reply);
             }
             OffsetCommand::StageOffsets(command, ticket) => {
-                let reply = stage_offsets(self, now, command, &mut others, out);
+                let reply = stage_offsets(self, now, command, &mut others, rewinding, out);
                 out.reply(ticket, reply);
             }
             OffsetCommand::DeleteOffsets(command, ticket) => {
@@ -163,19 +165,30 @@ fn stage_offsets(
     now: Millis,
     ask: StageOffsets,
     others: &mut Others<'_>,
+    Rewinding { rewinds, may_record }: Rewinding<'_>,
     out: &mut Effects,
 ) -> StageOffsetsReply {
-    let gate =
-        if any_exists(others.catalog, &ask.topics) { admit_stage(now, &ask, others, out) } else { Ok(()) };
+    let mut gate = Ok(());
+    if any_exists(others.catalog, &ask.topics) {
+        gate = admit_stage(now, &ask, others, out).and_then(|()| {
+            let Others { catalog, transactions, ref mut groups, wall } = *others;
+            let others = rewinds::Others { catalog, transactions, groups, wall, may_record };
+            let admitted = rewinds.admit_offsets(now, &ask.transactional_id, &ask.member, others, out);
+            admitted.map_err(|refusal| refusal.map(OffsetError::Fenced))
+        });
+    }
     let memory = OffsetMemory::new(table, others, &ask.member.group_id, Some(ask.producer_id), &out.room);
     let (results, offsets) = judge_offsets(others, ask.topics, gate, memory, out);
     if !offsets.is_empty() {
+        let link = rewinds.new_link(&ask.transactional_id, &ask.member.group_id, may_record, out);
         out.append(OffsetsStaged {
             group_id: ask.member.group_id,
             producer_id: ask.producer_id,
             producer_epoch: ask.producer_epoch,
             offsets,
         });
+        // It comes second, because the offsets may have created the group.
+        link.into_iter().for_each(|link| out.append(link));
     }
     results
 }

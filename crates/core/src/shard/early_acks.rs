@@ -2,14 +2,16 @@
 //! their transactional id says (T-301, T-303).
 
 use super::Shard;
+use crate::config::WritePath;
 use crate::effect::{Effects, Ticket};
 use crate::input::Input;
 use crate::offsets::OffsetCommand;
 use crate::partitions::{AppendResult, PartitionCommand};
 use crate::transactions::{
-    ConnectionId, Step, TransactionCheck, TransactionClaim, TransactionCommand, Treatment,
+    ConnectionId, EndTxn, Step, TransactionCheck, TransactionClaim, TransactionCommand, Treatment,
 };
-use ottla_types::{BatchSummary, Millis};
+use ottla_types::record::LogRecord;
+use ottla_types::{BatchSummary, Millis, TopicPartition};
 
 impl Shard {
     pub(super) fn route_with_permits(&mut self, now: Millis, input: Input, out: &mut Effects) {
@@ -18,6 +20,21 @@ impl Shard {
             Treatment::Ordinary => self.route(now, input, out),
             Treatment::Early => self.route_early(now, input, out),
             Treatment::Discarded => self.discard(input, out),
+        }
+    }
+
+    /// Early steps go through the leader and on to the witness, which is the traffic that a cheap topic avoids.
+    pub(super) fn respect_write_paths(&self, end: &mut EndTxn) {
+        let is_cheap = |at: &TopicPartition| {
+            self.catalog.topic(at.topic).is_some_and(|topic| topic.settings.write_path == WritePath::Cheap)
+        };
+        if end.early_acks.is_some_and(|terms| terms.is_default)
+            && self
+                .transactions
+                .get(&end.transactional_id)
+                .is_some_and(|open| open.partitions().iter().any(is_cheap))
+        {
+            end.early_acks = None;
         }
     }
 
@@ -39,8 +56,12 @@ impl Shard {
                 make_early(ticket, out, Result::is_ok);
             }
             Input::Offsets(OffsetCommand::StageOffsets(_, ticket)) => {
+                let first = out.count();
                 self.route(now, input, out);
-                make_early(ticket, out, |results| results.iter().flatten().all(Result::is_ok));
+                // If this transaction is lost, the log must say which group to rewind.
+                if !out.records_from(first).any(|record| matches!(record, LogRecord::Rewinds(_))) {
+                    make_early(ticket, out, |results| results.iter().flatten().all(Result::is_ok));
+                }
             }
             _ => unreachable!("the input is a step of a transaction"),
         }

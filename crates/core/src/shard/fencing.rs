@@ -8,6 +8,7 @@
 use super::Shard;
 use crate::effect::{Effect, Effects, RecordPosition, Ticket, TicketId};
 use crate::input::Command;
+use crate::nodes::REWINDS_LEVEL;
 use crate::transactions::{AbortTransaction, Transaction};
 use ottla_types::record::{LogRecord, OutboxPhase, ProducerIdsReserved, TransactionForgotten};
 use ottla_types::{Millis, ProducerId};
@@ -52,6 +53,11 @@ impl Shard {
         self.transactions.skip_producer_ids((nonce % RESTART_PRODUCER_IDS) as i64);
     }
 
+    /// Limits [`Shard::fence_clients`] to the records of the cluster's level, for a log that its nodes will continue.
+    pub fn keep_to_level(&mut self) {
+        self.nodes.is_shared = true;
+    }
+
     /// Aborts the open transactions, forgets all transactional ids, empties the groups, and skips ids. `append` stores
     /// each record, which is then applied.
     ///
@@ -73,6 +79,10 @@ impl Shard {
         // This comes first, because an abort takes a new producer id if the epochs of the old one are exhausted.
         let skips = self.id_skips(nonce);
         store(self, skips)?;
+        if self.nodes.allows(REWINDS_LEVEL) {
+            let rewinds = self.rewinds.after_recovery(self.transactions.first_unreserved_id(), &self.groups);
+            store(self, rewinds)?;
+        }
         for abort in Vec::from_iter(self.transactions.open().map(abort_of)) {
             let records = self.records_of_abort(now, abort);
             store(self, records)?;

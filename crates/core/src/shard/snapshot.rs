@@ -160,6 +160,7 @@ impl Shard {
                 self.catalog.snapshot_broker(rows);
                 self.transactions.snapshot_ids(rows);
                 self.transactions.snapshot_witness(rows);
+                self.rewinds.snapshot_fence(rows);
                 self.acls.snapshot(rows);
                 self.users.snapshot(rows);
                 self.import.snapshot(rows);
@@ -178,7 +179,10 @@ impl Shard {
                 return items;
             }
             SnapshotUnit::TransactionalId(id) => self.transactions.snapshot_of(id, rows),
-            SnapshotUnit::Group(id) => self.groups.snapshot_of(id, rows),
+            SnapshotUnit::Group(id) => {
+                self.groups.snapshot_of(id, rows);
+                self.rewinds.snapshot_of(id, rows);
+            }
             SnapshotUnit::Offsets(id) => self.offsets.snapshot_of(id, rows),
             SnapshotUnit::SubjectSettings(scope) => rows.extend(self.registry.settings_rows(scope)),
             SnapshotUnit::Schema(context, id) => rows.extend(self.registry.schema_row(context, *id)),
@@ -205,7 +209,7 @@ fn weight(row: &LogRecord) -> usize {
         // An item for each KiB, so that a piece holds about one MiB of texts.
         LogRecord::Registry(RegistryRecord::SchemaRestored(row)) => row.schema.content.text.len() >> 10,
         LogRecord::Registry(_) => 0,
-        LogRecord::Outboxes(_) => 1,
+        LogRecord::Outboxes(_) | LogRecord::Rewinds(_) => 1,
         LogRecord::Acls(AclRecord::AclsChanged(row)) => row.added.len(),
         LogRecord::Users(UserRecord::ScramChanged(row)) => row.stored.len(),
         // Partition rows are counted by `PartitionImage::weight` instead.

@@ -36,6 +36,8 @@ pub struct EarlyAckTerms {
     pub permit: Permit,
     /// Whether the client can also repeat a transaction that has no offsets.
     pub repeats_any_transaction: bool,
+    /// Whether they are the default for the client, which a topic with `ottla.write.path=cheap` overrides.
+    pub is_default: bool,
 }
 
 /// Asks for a producer id, or for the next epoch of a transactional id.

@@ -2,24 +2,24 @@
 
 use super::command::{InitError, InitProducerId, InitProducerIdReply};
 use super::transaction::{Init, Transaction};
-use super::{MarkerContext, Transactions, id_bytes, is_reserved};
+use super::{Others, Transactions, id_bytes, is_reserved};
 use crate::effect::Effects;
 use crate::memory::Growth;
 use crate::refusal::{Facts, Rejection};
 use ottla_types::record::TransactionUpdated;
-use ottla_types::{Millis, ProducerEpoch};
+use ottla_types::{Millis, ProducerEpoch, ProducerId};
 
 impl Transactions {
     pub(super) fn init_producer_id(
         &mut self,
         now: Millis,
         command: &InitProducerId,
-        markers: MarkerContext<'_>,
+        others: Others<'_>,
         out: &mut Effects,
     ) -> InitProducerIdReply {
         match &command.transactional_id {
             None => Ok((self.ids.take(out), ProducerEpoch(0))),
-            Some(transactional_id) => self.init(now, transactional_id, command, markers, out),
+            Some(transactional_id) => self.init(now, transactional_id, command, others, out),
         }
     }
 
@@ -29,7 +29,7 @@ impl Transactions {
         now: Millis,
         transactional_id: &str,
         command: &InitProducerId,
-        markers: MarkerContext<'_>,
+        others: Others<'_>,
         out: &mut Effects,
     ) -> InitProducerIdReply {
         let timeout = command.timeout;
@@ -48,7 +48,7 @@ impl Transactions {
         if let Some(known) = known {
             self.permits.end_inherited(known, out);
         }
-        let state = match known {
+        let mut state = match known {
             None => {
                 out.room.take(Growth::New, id_bytes(transactional_id)).map_err(|_| InitError::NoMemory)?;
                 Transaction::created(transactional_id.to_owned(), self.ids.take(out), timeout, now)
@@ -58,7 +58,7 @@ impl Transactions {
                 Init::Fence => {
                     let decision = known.abort(self.ids.end_context(now, self.coordinator_epoch, out));
                     let (producer_id, epoch) = decision.owner;
-                    out.append(decision.into_record(markers));
+                    out.append(decision.into_record(others.markers));
                     return Err(Rejection::by(
                         "T-33",
                         InitError::Concurrent,
@@ -73,7 +73,17 @@ impl Transactions {
         // The id's new owner may be an application that cannot redo a transaction.
         self.permits.disqualify(transactional_id, out);
         if given.is_none() {
-            self.permits.lift_bar(transactional_id);
+            self.permits.lift_bar(transactional_id, out);
+        }
+        // This shows later that the application has kept running through a recovery, until it restarts (T-312).
+        match given {
+            Some((producer_id, _)) if (others.is_fenced)(producer_id) => {
+                state.previous_producer_id = producer_id
+            }
+            None if (others.is_fenced)(state.previous_producer_id) => {
+                state.previous_producer_id = ProducerId::NONE
+            }
+            Some(_) | None => {}
         }
         let owner = (state.producer_id, state.epoch);
         out.append(TransactionUpdated { state, partitions: Vec::new(), offset_partitions: Vec::new() });

@@ -52,7 +52,7 @@ pub(super) struct Permits {
     holders: BTreeMap<String, Holder>,
     /// What each id has earned with its last commit under this leader. Volatile.
     earned: BTreeMap<String, Entitlement>,
-    /// The ids whose current producer has committed a transaction that it may be unable to repeat. Volatile.
+    /// The ids whose current producer has committed a transaction that it may be unable to repeat.
     barred: BTreeSet<String>,
     /// Permit holders inherited from an earlier leader that no tick has processed yet. Volatile.
     inherited: BTreeSet<String>,
@@ -102,7 +102,11 @@ impl Permits {
     ) {
         let continued_on = self.holders.get(transactional_id).and_then(|holder| holder.continued_on);
         self.remove(transactional_id);
-        if *permit == Permit::None {
+        self.barred.remove(transactional_id);
+        if *permit == Permit::Barred {
+            self.barred.insert(transactional_id.clone());
+        }
+        if matches!(permit, Permit::None | Permit::Barred) {
             return;
         }
         let is_own = permit.is_granted() && self.earned.contains_key(transactional_id);
@@ -137,7 +141,9 @@ impl Permits {
     }
 
     pub(super) fn snapshot_of(&self, transactional_id: &str) -> Option<PermitChanged> {
-        Some(change(transactional_id, self.holders.get(transactional_id)?.permit))
+        let barred = self.barred.contains(transactional_id).then_some(Permit::Barred);
+        let held = self.holders.get(transactional_id).map(|holder| holder.permit);
+        Some(change(transactional_id, held.or(barred)?))
     }
 
     pub(super) fn deadline(&self) -> Option<Millis> {
@@ -152,7 +158,7 @@ impl Permits {
             Permit::AllSteps | Permit::Revoked => true,
             Permit::AllStepsAtVersion1 | Permit::InDoubt(_) => true,
             Permit::AfterFirstStep => transaction.is_ongoing(),
-            Permit::None => false,
+            Permit::None | Permit::Barred => false,
         })
     }
 
@@ -214,22 +220,26 @@ impl Permits {
     ///
     /// A transaction with offsets can be repeated from its input. One without, such as Flink's, may count as prepared
     /// once its records are acknowledged. A producer that has committed one will probably begin another (T-300).
-    fn earn(&mut self, end: &EndTxn, has_offsets: bool) -> Option<Permit> {
+    fn earn(&mut self, end: &EndTxn, has_offsets: bool) -> Permit {
         let id = &end.transactional_id;
-        let terms = end.early_acks?;
-        if !has_offsets && !terms.repeats_any_transaction {
-            self.barred.insert(id.clone());
+        self.earned.remove(id);
+        match end.early_acks {
+            _ if self.barred.contains(id) => Permit::Barred,
+            Some(terms) if has_offsets => {
+                self.earned
+                    .insert(id.clone(), Entitlement { permit: terms.permit, connection: end.connection });
+                terms.permit
+            }
+            Some(terms) if !terms.repeats_any_transaction => Permit::Barred,
+            Some(_) | None => Permit::None,
         }
-        if !has_offsets || self.barred.contains(id) {
-            return None;
-        }
-        self.earned.insert(id.clone(), Entitlement { permit: terms.permit, connection: end.connection });
-        Some(terms.permit)
     }
 
     /// Another producer has the id, and is judged by its own commits.
-    pub(super) fn lift_bar(&mut self, transactional_id: &str) {
-        self.barred.remove(transactional_id);
+    pub(super) fn lift_bar(&self, transactional_id: &str, out: &mut Effects) {
+        if self.barred.contains(transactional_id) {
+            out.append(change(transactional_id, Permit::None));
+        }
     }
 
     /// Whether this step may be a late one that opens a transaction which its producer knows nothing about. Under a
@@ -305,11 +315,13 @@ impl Transactions {
     pub(super) fn renew_permit(&mut self, now: Millis, end: &EndTxn, has_offsets: bool, out: &mut Effects) {
         let id = &end.transactional_id;
         match self.permits.earn(end, has_offsets) {
-            None => self.permits.disqualify(id, out),
-            Some(permit) if self.has_own_witness() && self.permit(id) != permit => {
+            Permit::None => self.permits.disqualify(id, out),
+            Permit::Barred if self.permits.barred.contains(id) => {}
+            Permit::Barred => out.append(change(id, Permit::Barred)),
+            permit if self.has_own_witness() && self.permit(id) != permit => {
                 self.permits.grant(now, id, permit, out);
             }
-            Some(_) => {}
+            _ => {}
         }
     }
 

@@ -146,6 +146,7 @@ fn t_168_the_record_comes_before_the_answer() {
             [
                 Append(LogRecord::Transactions(TransactionRecord::TransactionUpdated(_))),
                 Append(LogRecord::Offsets(OffsetRecord::OffsetsStaged(_))),
+                Append(LogRecord::Rewinds(_)),
                 Reply(reply)
             ] if reply.ticket() == ticket.id()
         ),

@@ -28,7 +28,7 @@ impl Pipeline {
     pub(super) fn new(permit: Permit) -> Pipeline {
         let mut world = World::new();
         let owner = world.init(ID, None).unwrap();
-        let terms = EarlyAckTerms { permit, repeats_any_transaction: false };
+        let terms = EarlyAckTerms { permit, repeats_any_transaction: false, is_default: false };
         let mut pipeline = Pipeline { world, owner, terms, connection: ConnectionId(1), sequence: 0 };
         pipeline.appoint(1);
         assert_eq!(pipeline.steps(), [false; 3]);
@@ -163,6 +163,9 @@ fn t_300_a_producer_that_has_committed_without_offsets_earns_no_permit_unless_it
         pipeline.terms.repeats_any_transaction = repeats_any_transaction;
         pipeline.write();
         pipeline.end(true).unwrap();
+        pipeline.tell(WitnessCommand::Stop);
+        pipeline.world.restart_from_snapshot();
+        pipeline.appoint(2);
         pipeline.owner = pipeline.world.init(ID, Some(pipeline.owner)).unwrap();
         pipeline.steps();
         pipeline.end(true).unwrap();
@@ -172,6 +175,19 @@ fn t_300_a_producer_that_has_committed_without_offsets_earns_no_permit_unless_it
         pipeline.steps();
         pipeline.end(true).unwrap();
         assert!(pipeline.permit().is_granted(), "a new producer is judged by its own commits");
+    }
+}
+
+#[test]
+fn t_300_a_cheap_topic_overrides_only_the_default_of_kafka_streams() {
+    for is_default in [false, true] {
+        let mut pipeline = Pipeline::new(Permit::AllSteps);
+        pipeline.terms.is_default = is_default;
+        pipeline.world.create_topic(2, 1, &[("ottla.write.path", "cheap")]);
+        pipeline.steps();
+        pipeline.world.write_in(ID, pipeline.owner, at(2, 0), 0).unwrap();
+        pipeline.end(true).unwrap();
+        assert_eq!(pipeline.permit().is_granted(), !is_default);
     }
 }
 

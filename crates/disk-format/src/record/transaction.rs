@@ -45,6 +45,7 @@ impl Field for PermitChanged {
             Permit::Revoked => 3,
             Permit::InDoubt(_) => 4,
             Permit::AllStepsAtVersion1 => 5,
+            Permit::Barred => 6,
         };
         number.put(out);
         if let Permit::InDoubt(tag) = self.permit {
@@ -71,6 +72,7 @@ fn take_plain_permit(input: &mut Reader<'_>) -> Result<Option<Permit>, DecodeErr
         3 => Some((3, Some(Permit::Revoked), "revoked")),
         4 => Some((4, None, "in doubt")),
         5 => Some((5, Some(Permit::AllStepsAtVersion1), "all steps at version 1")),
+        6 => Some((6, Some(Permit::Barred), "barred")),
         _ => None,
     })?;
     input.set_value(|| FieldValue::Named(number, name));
@@ -131,6 +133,7 @@ pub(crate) mod tests {
             Permit::AllSteps,
             Permit::AllStepsAtVersion1,
             Permit::Revoked,
+            Permit::Barred,
             Permit::InDoubt(u64::MAX),
         ];
         let witness = (any::<i32>(), any_address(), any::<u64>(), any::<u64>())

@@ -1,10 +1,11 @@
-//! Follows a commit that the broker has refused after a crash, until the consumer has returned to its input.
+//! Follows a transaction that the broker has failed after a crash or a recovery, until its input is processed again.
 //!
-//! The refusal is a warning at once, because an application that exits or hangs gives no further sign. It becomes a
-//! note when, for each input partition of the id's refused transactions, a consumer has looked up the committed offset
-//! or a transaction has sent the same offset again. A Fetch is no evidence, because it does not name its group.
+//! The refusal is a warning at once, because an application that exits or hangs gives no further sign. If the broker has
+//! rewound the producer's groups, it becomes a note when one of them gets offsets again. Otherwise, for each input
+//! partition of the id's refused transactions, a consumer must have looked up the committed offset, or a transaction must
+//! have sent the same offset again. A Fetch is no evidence, because it does not name its group.
 
-use super::{Observer, with_producer};
+use super::{MAX_NAME_BYTES, Observer, with_producer};
 use crate::event::{Ending, InputPosition, Partition, TransactionalRequest};
 use crate::producer::Producer;
 use crate::symptom::{Evidence, Symptom};
@@ -13,12 +14,18 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 const MAX_PARTITIONS: usize = 2_000;
+const MAX_GROUPS: usize = 200;
+const MAX_REFUSALS_PER_GROUP: usize = 1000;
 /// Further refusals of one partition's input remain warnings.
 const MAX_REFUSALS_PER_PARTITION: usize = 16;
 
 /// The input of refused transactions to which no consumer has returned yet.
 #[derive(Debug)]
-pub(super) struct RefusedInputs(Table<Partition, Vec<RefusedInput>>);
+pub(super) struct RefusedInputs {
+    by_partition: Table<Partition, Vec<RefusedInput>>,
+    /// The transactional ids for which each group was rewound.
+    by_group: Table<Arc<str>, Vec<Arc<str>>>,
+}
 
 #[derive(Debug)]
 struct RefusedInput {
@@ -39,7 +46,7 @@ pub(super) enum ConsumerMove<'a> {
 
 impl Default for RefusedInputs {
     fn default() -> RefusedInputs {
-        RefusedInputs(Table::new(MAX_PARTITIONS))
+        RefusedInputs { by_partition: Table::new(MAX_PARTITIONS), by_group: Table::new(MAX_GROUPS) }
     }
 }
 
@@ -69,17 +76,27 @@ fn symptom(producer: &Producer, is_rewound: bool) -> Symptom {
 }
 
 impl Observer {
-    /// A commit was refused because a crash may have lost its steps. This observer may have seen none of them.
-    pub fn lost_steps(&mut self, request: &TransactionalRequest<'_>) {
+    /// A request was refused because a crash or a recovery may have lost steps of its transaction, and these groups were
+    /// rewound. This observer may have seen none of the steps.
+    pub fn lost_steps(&mut self, request: &TransactionalRequest<'_>, rewound_groups: &[String]) {
         with_producer(&mut self.producers, request, |producer| {
-            let rows =
-                producer.continue_transaction(request).map(|open| open.inputs.clone()).unwrap_or_default();
+            let open = producer.continue_transaction(request).filter(|_| rewound_groups.is_empty());
+            let rows = open.map(|open| open.inputs.clone()).unwrap_or_default();
+            for group in rewound_groups.iter().filter(|group| group.len() <= MAX_NAME_BYTES) {
+                let ids = match self.refused_inputs.by_group.get_mut(group.as_str()) {
+                    Some(ids) => ids,
+                    None => self.refused_inputs.by_group.insert_absent(group.as_str().into(), Vec::new()),
+                };
+                if ids.len() < MAX_REFUSALS_PER_GROUP {
+                    ids.push(Arc::clone(&producer.transactional_id));
+                }
+            }
             // If the input is unknown, no rewind can be seen.
             producer.missing_rewinds += rows.len().max(1);
             for row in rows {
-                let refusals = match self.refused_inputs.0.get_mut(&row.partition) {
+                let refusals = match self.refused_inputs.by_partition.get_mut(&row.partition) {
                     Some(refusals) => refusals,
-                    None => self.refused_inputs.0.insert_absent(row.partition, Vec::new()),
+                    None => self.refused_inputs.by_partition.insert_absent(row.partition, Vec::new()),
                 };
                 if refusals.len() < MAX_REFUSALS_PER_PARTITION {
                     let transactional_id = Arc::clone(&producer.transactional_id);
@@ -93,11 +110,21 @@ impl Observer {
     }
 
     pub(super) fn judge_refused_inputs(&mut self, partition: Partition, consumer_move: ConsumerMove<'_>) {
-        let Some(refusals) = self.refused_inputs.0.get_mut(&partition) else { return };
-        refusals.retain(|refused| {
-            let Some(is_rewound) = refused.judge(consumer_move) else { return true };
-            if is_rewound
-                && let Some(producer) = self.producers.get_mut(&refused.transactional_id)
+        let mut rewound_ids = Vec::new();
+        if let ConsumerMove::OffsetSent { group, .. } = consumer_move
+            && let Some(ids) = self.refused_inputs.by_group.get_mut(group)
+        {
+            rewound_ids = std::mem::take(ids);
+        }
+        if let Some(refusals) = self.refused_inputs.by_partition.get_mut(&partition) {
+            refusals.retain(|refused| {
+                let Some(is_rewound) = refused.judge(consumer_move) else { return true };
+                rewound_ids.extend(is_rewound.then(|| Arc::clone(&refused.transactional_id)));
+                false
+            });
+        }
+        for transactional_id in rewound_ids {
+            if let Some(producer) = self.producers.get_mut(&transactional_id)
                 && producer.missing_rewinds > 0
             {
                 producer.missing_rewinds -= 1;
@@ -105,7 +132,6 @@ impl Observer {
                     self.symptoms.push(symptom(producer, true));
                 }
             }
-            false
-        });
+        }
     }
 }

@@ -11,10 +11,11 @@
 //! A node that has replayed the log becomes a replica, or the leader if no other node leads.
 
 use super::expiring::Expiring;
+use super::recalls::RecallResponder;
 use crate::config::Config;
 use crate::error::StartError;
 use crate::node::{JOIN_PATIENCE, Node};
-use crate::sockets::{HttpSockets, Sockets};
+use crate::sockets::Sockets;
 use crate::storage::{Environment, NodeHost, start_host};
 use ottla_broker::host::RoleEnd;
 use ottla_broker::{FaultKind, KeptConnections, NodeFault, ServedListener};
@@ -34,18 +35,19 @@ pub(super) struct RoleStart {
 }
 
 impl RoleStart {
-    /// Binds new sockets if `sockets` is `None`. They keep the users and signing keys of the `previous` listeners.
+    /// Binds the sockets that `kept` lacks. They keep the users and signing keys of the `previous` listeners.
     pub(super) fn new(
         config: &Config,
         host: NodeHost,
-        sockets: Option<Sockets>,
-        http: HttpSockets,
+        kept: Sockets,
         previous: &[ServedListener],
     ) -> Result<RoleStart, StartError> {
-        let sockets = sockets
-            .map_or_else(|| Sockets::bind(config, previous), Ok)
-            .inspect_err(|_| host.running.host.stop())?;
-        Ok(RoleStart { host, sockets: Sockets { http, ..sockets }, connections: None })
+        if !kept.kafka.is_empty() {
+            return Ok(RoleStart { host, sockets: kept, connections: None });
+        }
+        let bound =
+            Sockets::bind(config, previous, kept.internal).inspect_err(|_| host.running.host.stop())?;
+        Ok(RoleStart { host, sockets: Sockets { http: kept.http, ..bound }, connections: None })
     }
 }
 
@@ -86,21 +88,21 @@ impl Transition {
 }
 
 /// Ends a node's current role. A healthy replica keeps its sockets and connections, whether it has taken over or must
-/// reload its state. Any other node keeps only the HTTP sockets.
+/// reload its state. Any other node keeps only the HTTP sockets and the internal one.
 ///
 /// `unserved` holds the connections from the previous role, if the current one ended before it could serve them.
 pub(super) fn next_role(
     config: &Config,
     environment: &Environment,
     mut node: Node,
-    mut sockets: Sockets,
+    sockets: Sockets,
     unserved: Option<Expiring<KeptConnections>>,
 ) -> Result<RoleStart, StartError> {
     let was_replica = node.is_replica;
     let end = node.role_end();
     let transition = if was_replica { Transition::of_replica(end) } else { Transition::of_leader(end) };
-    let http = std::mem::take(&mut sockets.http);
     let listeners = sockets.listeners();
+    let Sockets { kafka: sockets, http, internal } = sockets;
     let (sockets, connections) = match transition {
         Transition::KeepClients => {
             let suspended =
@@ -115,6 +117,10 @@ pub(super) fn next_role(
             (None, None)
         }
     };
+    let responder = node.key.clone().zip(internal.as_ref()).map(|(key, (socket, _))| {
+        RecallResponder::start(key, environment.witness.clone(), socket)
+            .inspect_err(|error| tracing::warn!(%error, "cannot respond as a witness until the next role"))
+    });
     // A replica may claim the log until its thread has ended, even if it is yielding.
     let successor = node.into_successor();
     assert!(was_replica || successor.is_none(), "only a replica takes over");
@@ -131,7 +137,9 @@ pub(super) fn next_role(
     };
     // A connection's login refers to the users of its listener, so it must not outlive that listener.
     let connections = connections.filter(|_| sockets.is_some());
-    Ok(RoleStart { connections, ..RoleStart::new(config, host, sockets, http, &listeners)? })
+    drop(responder);
+    let kept = Sockets { kafka: sockets.unwrap_or_default(), http, internal };
+    Ok(RoleStart { connections, ..RoleStart::new(config, host, kept, &listeners)? })
 }
 
 /// Replays the log from the newest snapshot. While the bucket is unavailable, this waits.

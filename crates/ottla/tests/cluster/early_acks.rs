@@ -1,8 +1,8 @@
 //! Early acknowledgements while the leader's writes are held back. `cargo xtask early-acks` has the stock clients.
 
 use crate::cluster::requests::{TOPIC, create, fetch, fetched, produce_with, produced};
-use crate::cluster::world::{Cluster, Node, Peer, eventually};
-use ottla_broker::WitnessMemory;
+use crate::cluster::world::{Cluster, MOMENT, Node, Peer, eventually};
+use ottla_broker::{WitnessMemory, serve_recalls};
 use ottla_bucket::Clock;
 use ottla_wire::batch::BatchBuilder;
 use ottla_wire::codec::Compression;
@@ -14,6 +14,7 @@ use ottla_wire::messages::{
 };
 use ottla_wire::{ErrorCode, Uuid};
 use std::time::Duration;
+use tokio::net::TcpListener;
 
 const ID: &str = "billing-1";
 const PATTERN: (&str, &str) = ("ottla.transactions.early.ack.pattern", "billing-.*");
@@ -163,6 +164,70 @@ async fn t_300_steps_wait_by_default_and_for_other_ids() {
 }
 
 #[tokio::test]
+async fn t_300_kafka_streams_gets_early_acknowledgements_unless_the_setting_is_off() {
+    for settings in [&[][..], &[(PATTERN.0, "off")]] {
+        let cluster = Cluster::new(settings);
+        let leader = cluster.node().await;
+        let _replica = cluster.node().await;
+        let mut producer = Producer::start(&leader).await;
+        producer.peer.1 = "billing-StreamThread-1-producer";
+        producer.send_offset().await;
+        assert_eq!(producer.end(true).await, ErrorCode::NONE);
+        if settings.is_empty() {
+            await_witness(&leader, Some(2)).await;
+        }
+        producer.send_offset().await;
+        leader.gate.close();
+        match settings.is_empty() {
+            true => producer.produce(1).await,
+            false => producer.assert_produce_waits(1).await,
+        }
+    }
+}
+
+#[tokio::test]
+async fn t_306_a_witness_stops_only_once_its_dismissal_is_durable() {
+    let cluster = Cluster::new(&[PATTERN]);
+    let (_leader, mut witness) = leader_and_witness(&cluster).await;
+    let is_named = async |node: &Node| {
+        node.host.peek(|shard, _, _| shard.transactions().witness().is_some()).await.unwrap()
+    };
+    eventually(async || is_named(&witness).await).await;
+    witness.server.take().unwrap().stop().await;
+    assert!(!is_named(&witness).await);
+}
+
+#[tokio::test]
+async fn t_308_a_witness_is_recalled_while_it_has_no_role() {
+    let cluster = Cluster::new(&[PATTERN]);
+    let (leader, mut witness) = leader_and_witness(&cluster).await;
+    let mut successor = cluster.node().await;
+    // The witness then knows the key of the successor.
+    witness.wait_for_brokers(&[1, 2, 3]).await;
+    let mut producer = Producer::start(&leader).await;
+    leader.gate.close();
+    producer.produce(1).await;
+    witness.gate.close();
+    witness.server = None;
+    let without_role = async {
+        let socket = loop {
+            match TcpListener::bind(witness.internal.unwrap()).await {
+                Ok(socket) => break socket,
+                Err(_) => tokio::time::sleep(MOMENT).await,
+            }
+        };
+        serve_recalls(&witness.key, &witness.witness, &mut socket.into()).await
+    };
+    tokio::select! {
+        () = cluster.promote(&mut successor) => {}
+        never = without_role => match never {},
+    }
+    producer.peer = connect_as_java(&successor).await;
+    assert_eq!(producer.end(true).await, ErrorCode::NONE);
+    assert_eq!(producer.visible().await, [0, 1]);
+}
+
+#[tokio::test]
 async fn t_306_steps_wait_without_a_witness_until_another_replica_is_appointed() {
     let cluster = Cluster::new(&[PATTERN]);
     let (leader, mut witness) = leader_and_witness(&cluster).await;
@@ -245,13 +310,13 @@ async fn t_305_steps_wait_when_the_log_is_far_behind_or_the_lease_has_ended() {
         let mut producer = Producer::start(&node).await;
         node.gate.close();
         if has_lease {
-            // Two of these fill a segment of 1 MiB.
-            for _ in 0..32 {
+            // Two of these fill a segment of 1 MiB, but the current one may have room for only one.
+            for _ in 0..31 {
                 producer.produce(500_000).await;
             }
         } else {
             cluster.bucket.sleep(Duration::from_secs(3));
         }
-        producer.assert_produce_waits(500_000).await;
+        producer.assert_produce_waits(900_000).await;
     }
 }

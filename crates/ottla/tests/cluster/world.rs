@@ -91,7 +91,7 @@ pub(crate) struct Node {
     pub(crate) address: SocketAddr,
     /// Where it accepts other nodes, once it has joined.
     pub(crate) internal: Option<SocketAddr>,
-    key: ClusterKey,
+    pub(crate) key: ClusterKey,
     pub(crate) gate: Arc<Gate>,
     pub(crate) host: Host,
     pub(crate) health: NodeHealth,
@@ -239,7 +239,7 @@ pub(crate) async fn eventually(mut holds: impl AsyncFnMut() -> bool) {
 
 impl Node {
     pub(crate) async fn connect(&self) -> Peer {
-        Peer(TcpStream::connect(self.address).await.unwrap())
+        Peer(TcpStream::connect(self.address).await.unwrap(), "test")
     }
 
     /// Waits until this replica has claimed the log that its leader has given up.
@@ -274,11 +274,12 @@ impl Node {
     }
 }
 
-pub(crate) struct Peer(TcpStream);
+/// A connection and its client id.
+pub(crate) struct Peer(TcpStream, pub(crate) &'static str);
 
 impl Peer {
     pub(crate) async fn send<R: Request>(&mut self, request: &R, version: i16) {
-        let frame = frame::request(1, Some(&Text::from_static("test")), request, version).unwrap();
+        let frame = frame::request(1, Some(&Text::from_static(self.1)), request, version).unwrap();
         self.0.write_all(&frame.to_bytes()).await.unwrap();
     }
 

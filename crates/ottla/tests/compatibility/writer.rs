@@ -81,6 +81,7 @@ fn write(storage: &Storage, library: &Path, [first, second]: &mut [Player; 2]) {
     if let Storage::Folder(folder) = storage {
         write_import(folder.path(), &ahead(CENTURY));
         if highest_level(&ahead(0)).parse::<i16>().unwrap() >= 12 {
+            write_section(storage, &ahead(CENTURY), first, "rewinds");
             write_held_outbox(storage, &ahead(CENTURY));
         }
     }

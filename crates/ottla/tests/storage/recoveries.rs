@@ -240,6 +240,33 @@ fn c_51_the_first_start_on_a_restored_backup_fences_clients() {
 }
 
 #[test]
+fn t_310_t_311_a_refusal_after_a_recovery_rewinds_once_and_only_a_group_that_the_producer_may_read() {
+    let world = World::new();
+    let place = "--data data --set allow.everyone.if.no.acl.found=true \
+                 --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let broker = Broker::start(&world, place);
+    let first = broker.fill();
+    let second = broker.init(Some("second"));
+    world.out("backup copy --data data", "");
+    drop(broker);
+    world.shell("rm -r data; ottla restore copy data --promote");
+    let broker = Broker::start(&world, place);
+    let (_, epoch) = broker.heartbeat(0);
+
+    let denial = "--principal User:* --deny --group group --operation read";
+    broker.ask(&format!("acl add {denial}"));
+    assert_eq!(broker.commit(&first), ErrorCode::INVALID_PRODUCER_ID_MAPPING);
+    broker.ask(&format!("acl remove {denial}"));
+    assert_eq!(broker.heartbeat(epoch).0, ErrorCode::NONE);
+
+    broker.begin(&second, "transactions");
+    assert_eq!(broker.heartbeat(epoch).0, ErrorCode::UNKNOWN_MEMBER_ID);
+    let (_, epoch) = broker.heartbeat(0);
+    assert_eq!(broker.commit(&second), ErrorCode::INVALID_PRODUCER_ID_MAPPING);
+    assert_eq!(broker.heartbeat(epoch).0, ErrorCode::NONE);
+}
+
+#[test]
 fn c_51_a_restored_instant_fences_clients() {
     fences_clients(&Recovery {
         before: "--data data --set ottla.history.ms=1h",

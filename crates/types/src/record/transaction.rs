@@ -50,7 +50,7 @@ pub struct TransactionState {
     pub transactional_id: String,
     /// Current producer id.
     pub producer_id: ProducerId,
-    /// The producer id before the last rotation, or none (T-32).
+    /// The producer id before the last rotation (T-32), or before a recovery that the producer has outlasted, or none.
     pub previous_producer_id: ProducerId,
     /// Current epoch.
     pub epoch: ProducerEpoch,
@@ -125,6 +125,8 @@ pub enum Permit {
     InDoubt(u64),
     /// Steps may be lost. The id commits nothing until its epoch changes, which also ends this state.
     Revoked,
+    /// No steps, and no other permit until a new producer takes the id.
+    Barred,
 }
 
 impl Permit {

@@ -47,6 +47,8 @@ pub(super) enum Order {
     CrashAfter(u32),
     /// The same, counted from the first write of its next leadership. With 0, that write does not arrive.
     CrashAsLeader(u32),
+    /// As [`Order::LoseStores`], from the first write of its next leadership.
+    StallAsLeader,
     /// It does nothing until the next order.
     Freeze,
     /// Each of its requests to the stores takes up to 1.5 s.
@@ -66,6 +68,7 @@ pub(super) struct Ailments {
     has_lost_stores: bool,
     /// See [`Order::CrashAsLeader`].
     requests_as_leader: Option<u32>,
+    stalls_as_leader: bool,
     clock_error: ClockError,
     has_clock_ever_jumped: bool,
 }
@@ -251,6 +254,7 @@ impl Node {
             Some(Order::Stop) => return Err(Exit { resigns: true, stays_down: true }),
             Some(Order::CrashAfter(requests)) => self.bucket.disconnect_after(requests),
             Some(Order::CrashAsLeader(requests)) => self.ailments.requests_as_leader = Some(requests),
+            Some(Order::StallAsLeader) => self.ailments.stalls_as_leader = true,
             Some(Order::SlowDown) => self.ailments.is_slow = true,
             Some(Order::LoseStores) => {
                 self.ailments.has_lost_stores = true;
@@ -263,6 +267,7 @@ impl Node {
             Some(Order::Recover) => {
                 self.ailments.is_slow = false;
                 self.ailments.requests_as_leader = None;
+                self.ailments.stalls_as_leader = false;
                 self.ailments.clock_error.store(0, Relaxed);
                 if std::mem::take(&mut self.ailments.has_lost_stores) {
                     self.bucket.disconnect_after(u32::MAX);
@@ -317,6 +322,10 @@ impl Node {
     async fn lead(&mut self, mut leader: Box<DrivenHost>, heartbeat: Duration) -> Exit {
         self.say(format_args!("leads from {}", leader.ends().0.0));
         count(&self.world.figures.takeovers);
+        if std::mem::take(&mut self.ailments.stalls_as_leader) {
+            self.ailments.has_lost_stores = true;
+            self.bucket.disconnect_after(0);
+        }
         let uploaded_before = leader.host().metrics().uploaded.get();
         let Err(exit) = self.turn_until_exit(&mut leader, heartbeat).await;
         let uploaded = leader.host().metrics().uploaded.get() - uploaded_before;

@@ -32,9 +32,10 @@ impl Cluster {
             rest(&mut random, 1000).await;
             self.await_moment(&mut random).await;
             let Some(cast) = self.cast() else { continue };
-            match random.within(0..6) {
+            match random.within(0..7) {
                 0..=3 if self.world.plan.may_lose_steps() => self.lose_both(cast, &mut random).await,
                 0 | 1 => self.crash_two_leaders_in_a_row(cast, &mut random).await,
+                6 => self.stall_witness_as_leader(cast).await,
                 2 => {
                     self.strike(cast.leader, Fault::Process(Order::Kill));
                     rest(&mut random, 5000).await;
@@ -89,6 +90,16 @@ impl Cluster {
         self.strike(cast.witness, Fault::Process(Order::LoseStores));
         self.strike(cast.leader, Fault::Process(Order::Kill));
         sleep(TAKEOVER_TIME).await;
+    }
+
+    /// The witness takes over, but its writes stall. The third node must recall a process that has no role yet.
+    async fn stall_witness_as_leader(&self, cast: Cast) {
+        self.strike(cast.other, Fault::Process(Order::Freeze));
+        self.strike(cast.witness, Fault::Process(Order::StallAsLeader));
+        self.strike(cast.leader, Fault::Process(Order::Kill));
+        sleep(TAKEOVER_TIME).await;
+        self.recover(cast.other);
+        sleep(2 * TAKEOVER_TIME).await;
     }
 
     async fn lose_both(&self, cast: Cast, random: &mut Random) {

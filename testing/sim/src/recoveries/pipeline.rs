@@ -1,21 +1,45 @@
-//! A member of the pipeline's group. Like Spring Kafka, it rewinds from memory after a failed transaction. It reads the
-//! group's offsets only when it gets partitions, or does not know the outcome of a commit.
+//! A member of the pipeline's group. It reads the group's offsets only when it gets partitions, or does not know the
+//! outcome of a commit.
 
 use super::writers::{commit, start_producer};
 use crate::client::Client;
 use crate::fetch::Cursor;
 use crate::lock::hold;
-use crate::member::{Member, committed, instance};
+use crate::member::{Committer, Member, committed, instance};
 use crate::place::{ConsumedRecord, IN, OUT, Place};
 use crate::random::Random;
-use crate::txn::{Producer, Trouble};
-use crate::world::{World, rest};
+use crate::txn::{Producer, ends_generation};
+use crate::world::{World, count, rest};
 use ottla_checker::recovery::WriteOutcome;
+use ottla_wire::ErrorCode;
 use std::sync::Arc;
 
 pub(super) const GROUP: &str = "members";
 
+/// What a worker does when a transaction fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reaction {
+    /// Like Spring Kafka at first, it rewinds from memory.
+    Repeat,
+    /// It continues with the next record if a recovery is the cause, so only the broker can save the input (T-311).
+    Skip,
+    /// The same, and like Micronaut, it doesn't name its member in a transaction (T-312).
+    SkipAnonymously,
+}
+
+impl Reaction {
+    pub(super) fn of_seed(seed: u64) -> Reaction {
+        [Reaction::Repeat, Reaction::Skip, Reaction::SkipAnonymously][(seed % 3) as usize]
+    }
+
+    /// Nothing fences an anonymous worker whose session has expired, so it must be the only one.
+    pub(super) fn workers(self) -> u64 {
+        if self == Reaction::SkipAnonymously { 1 } else { 2 }
+    }
+}
+
 struct Worker {
+    reaction: Reaction,
     client: Client,
     member: Member,
     /// None while the group's offsets must be read.
@@ -23,14 +47,15 @@ struct Worker {
 }
 
 /// Runs until it is aborted.
-pub(super) async fn run(world: Arc<World>, number: u64, mut random: Random) {
+pub(super) async fn run(world: Arc<World>, number: u64, reaction: Reaction, mut random: Random) {
     let mut worker = Worker {
+        reaction,
         client: Client::new(&world, format!("m{number}r"), random.fork()),
         member: Member::new(GROUP, instance("m", number, &mut random), random.pick(world.plan.protocols)),
         cursor: None,
     };
     loop {
-        let mut producer = start_producer(&world, &format!("m{number}"), &mut random).await;
+        let mut producer = start_producer(&world, &format!("pipeline-{number}"), &mut random).await;
         while worker.operate(&mut producer).await {
             rest(&mut random, 300).await;
         }
@@ -49,14 +74,43 @@ impl Worker {
         if input.is_empty() {
             return true;
         }
+        if self.reaction != Reaction::Repeat {
+            return self.copy_one_by_one(producer, &input).await;
+        }
         let offsets = Vec::from_iter(cursor.next.clone());
-        let outcome = transform(producer, &mut self.member, &input, &offsets).await;
+        let outcome = transform(producer, &self.member.committer, &input, &offsets).await;
+        if producer.last_error.is_some_and(ends_generation) {
+            self.member.lose();
+        }
         match outcome {
             WriteOutcome::Acknowledged(_) => return true,
             WriteOutcome::Failed => cursor.next = before,
             WriteOutcome::Unknown => self.cursor = None,
         }
         false
+    }
+
+    /// Returns false if the producer must be replaced.
+    async fn copy_one_by_one(&mut self, producer: &mut Producer, input: &[ConsumedRecord]) -> bool {
+        let committer = match self.reaction {
+            Reaction::SkipAnonymously => Committer::outside(GROUP),
+            Reaction::Repeat | Reaction::Skip => self.member.committer.clone(),
+        };
+        for record in input {
+            let offsets = [(record.place, record.offset + 1)];
+            let outcome = transform(producer, &committer, std::slice::from_ref(record), &offsets).await;
+            if matches!(outcome, WriteOutcome::Acknowledged(_)) {
+                continue;
+            }
+            let skipped_errors = [ErrorCode::INVALID_PRODUCER_ID_MAPPING, ErrorCode::UNKNOWN_MEMBER_ID];
+            let skips = producer.last_error.take().is_some_and(|code| skipped_errors.contains(&code));
+            if !skips || producer.start(true).await.is_err() {
+                self.cursor = None;
+                return false;
+            }
+            count(&self.client.world.figures.skipped_records);
+        }
+        true
     }
 
     async fn read_offsets(&mut self) -> Option<Cursor> {
@@ -71,7 +125,7 @@ impl Worker {
 
 async fn transform(
     producer: &mut Producer,
-    member: &mut Member,
+    committer: &Committer,
     input: &[ConsumedRecord],
     offsets: &[(Place, i64)],
 ) -> WriteOutcome {
@@ -81,11 +135,8 @@ async fn transform(
     hold(&world.recoveries).origins.extend(origins);
     let output = Place { topic: OUT, ..input[0].place };
     let steps = match producer.send(&[(output, values.clone())].into()).await {
-        Ok(_) => producer.offsets(&member.committer, offsets).await,
+        Ok(_) => producer.offsets(committer, offsets).await,
         Err(trouble) => Err(trouble),
     };
-    if steps == Err(Trouble::Rejoin) {
-        member.lose();
-    }
     commit(producer, values, steps).await
 }

@@ -130,7 +130,7 @@ pub(crate) fn refusal(
 
 /// The batches of a transactional Produce, which are reported when their results are known.
 pub(crate) struct TransactionalBatches {
-    producer: ProducerKey,
+    pub(crate) producer: ProducerKey,
     submitted: Instant,
     /// The partition and the number of records of each. None for an unknown topic.
     batches: Vec<Option<(Partition, i64)>>,

@@ -2,6 +2,7 @@
 
 use crate::context::Context;
 use crate::session::{Session, Workaround};
+use ottla_core::nodes::REWINDS_LEVEL;
 use ottla_core::transactions::EarlyAckTerms;
 use ottla_types::record::Permit;
 
@@ -13,7 +14,12 @@ pub(crate) fn terms(
     is_version_2: bool,
 ) -> Option<EarlyAckTerms> {
     let early_acks = &ctx.host.settings().early_acks;
-    if !early_acks.selects(transactional_id) {
+    let is_default = !early_acks.selects(transactional_id);
+    if is_default
+        && !(ctx.role.is_in_cluster()
+            && session.needs(Workaround::EarlyAcksByDefault)
+            && early_acks.select_streams())
+    {
         return None;
     }
     if !ctx.role.is_in_cluster() {
@@ -23,6 +29,9 @@ pub(crate) fn terms(
                  hold the steps"
             )
         });
+        return None;
+    }
+    if ctx.host.cluster().level() < REWINDS_LEVEL {
         return None;
     }
     let permit = if is_version_2 {
@@ -37,6 +46,7 @@ pub(crate) fn terms(
     Some(EarlyAckTerms {
         permit,
         repeats_any_transaction: session.needs(Workaround::KeepPermitWithoutOffsets),
+        is_default,
     })
 }
 

@@ -35,7 +35,7 @@ pub(crate) fn fencing_code(error: CommitFencing) -> ErrorCode {
     match error {
         CommitFencing::UnknownGroup | CommitFencing::IllegalGeneration => ErrorCode::ILLEGAL_GENERATION,
         CommitFencing::ShareGroup => ErrorCode::GROUP_ID_NOT_FOUND,
-        CommitFencing::UnknownMember => ErrorCode::UNKNOWN_MEMBER_ID,
+        CommitFencing::UnknownMember | CommitFencing::Rewinding => ErrorCode::UNKNOWN_MEMBER_ID,
         CommitFencing::FencedInstance => ErrorCode::FENCED_INSTANCE_ID,
         CommitFencing::StaleEpoch => ErrorCode::STALE_MEMBER_EPOCH,
         CommitFencing::OldVersion => ErrorCode::UNSUPPORTED_VERSION,

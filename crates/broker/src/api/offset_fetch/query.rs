@@ -105,6 +105,9 @@ impl Query {
             false => shard.catalog().topic_named(&asked.name),
         };
         match topic {
+            Some(_) if self.require_stable && shard.withholds_offsets(&group.group_id) => {
+                partition_row(index, OffsetLookup::Unstable)
+            }
             Some(topic) => {
                 let at = TopicPartition { topic: topic.id, partition: index };
                 partition_row(index, shard.offsets().fetch(&group.group_id, at, self.require_stable))

@@ -7,9 +7,12 @@ use crate::context::Context;
 use crate::host::{Host, Shipment};
 use crate::peers::network::PeerStream;
 use crate::peers::requests::PeerRequest;
-use crate::timing::{CANDIDATE_WAIT, SLOW_CONFIRMATION, WITNESS_PROBE_INTERVAL, WITNESS_TIMEOUT};
+use crate::timing::{
+    CANDIDATE_WAIT, SLOW_CONFIRMATION, SLOW_WITNESS_PENALTY, WITNESS_PROBE_INTERVAL, WITNESS_TIMEOUT,
+};
 use ottla_core::transactions::WitnessCommand;
 use ottla_types::record::{NodeAddress, Witness};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
@@ -25,6 +28,8 @@ pub(in crate::cluster) struct WitnessPost {
     holder: Mutex<()>,
     /// Each waiting candidate in another zone has a receiver.
     preferred_candidates: watch::Sender<()>,
+    /// When each replica was last dismissed for being slow or silent, by node id.
+    slow_since: ottla_sync::Mutex<BTreeMap<i32, Instant>>,
 }
 
 /// A replica's connection, and its last request, which the leader has not answered yet.
@@ -71,35 +76,46 @@ impl WitnessPost {
     ) -> io::Result<Infallible> {
         let Confirmation { term, node_id, host, port, .. } = request.decode_private()?;
         let address = NodeAddress { host, port: port.try_into().map_err(io::Error::other)? };
-        let is_preferred = is_in_other_zone(context, node_id);
         let host = &context.host;
         let mut link = Link { stream, request };
 
-        let _holder = self.wait_for_turn(host, &mut link, is_preferred).await?;
+        let _holder = self.wait_for_turn(context, &mut link, node_id).await?;
         link.probe().await?;
         let _appointment = Appointment { host, term };
         host.change_witness(WitnessCommand::Appoint(Witness { node_id, address, term, records: 0 }));
         tracing::info!(node_id, "appointed a witness for early acknowledgements");
-        let Err(error) = self.feed(context, &mut link, term, is_preferred).await;
+        let Err(error) = self.feed(context, &mut link, term, node_id).await;
+        if error.kind() == io::ErrorKind::TimedOut {
+            self.slow_since.lock().insert(node_id, Instant::now());
+        }
         tracing::info!(node_id, reason = %error, "dismissed the witness");
         Err(error)
+    }
+
+    fn is_preferred(&self, context: &Context, node_id: i32) -> bool {
+        let was_slow =
+            self.slow_since.lock().get(&node_id).is_some_and(|since| since.elapsed() < SLOW_WITNESS_PENALTY);
+        !was_slow && is_in_other_zone(context, node_id)
     }
 
     /// Whether a replica should be, or remain, the witness.
     fn is_wanted(&self, host: &Host, is_preferred: bool) -> bool {
         let is_best = is_preferred || self.preferred_candidates.is_closed();
-        is_best && host.settings().early_acks.has_pattern()
+        is_best && host.settings().early_acks.needs_witness()
     }
 
     async fn wait_for_turn(
         &self,
-        host: &Host,
+        context: &Context,
         link: &mut Link,
-        is_preferred: bool,
+        node_id: i32,
     ) -> io::Result<MutexGuard<'_, ()>> {
-        let _candidacy = is_preferred.then(|| self.preferred_candidates.subscribe());
+        let mut candidacy = None;
         loop {
-            if !self.is_wanted(host, is_preferred) {
+            if candidacy.is_none() && self.is_preferred(context, node_id) {
+                candidacy = Some(self.preferred_candidates.subscribe());
+            }
+            if !self.is_wanted(&context.host, candidacy.is_some()) {
                 sleep(CANDIDATE_WAIT).await;
             } else if let Ok(holder) = timeout(CANDIDATE_WAIT, self.holder.lock()).await {
                 return Ok(holder);
@@ -113,9 +129,10 @@ impl WitnessPost {
         context: &Context,
         link: &mut Link,
         term: u64,
-        is_preferred: bool,
+        node_id: i32,
     ) -> io::Result<Infallible> {
         let host = &context.host;
+        let is_preferred = self.is_preferred(context, node_id);
         let mut confirmed = 0;
         let mut slow_confirmations = 0;
         while slow_confirmations < MAX_SLOW_CONFIRMATIONS {
@@ -138,7 +155,7 @@ impl WitnessPost {
             let is_slow = sent.elapsed() > SLOW_CONFIRMATION && context.reader.durable() >= end;
             slow_confirmations = if is_slow { slow_confirmations + 1 } else { 0 };
         }
-        Err(io::Error::other("it confirms too slowly"))
+        Err(io::Error::new(io::ErrorKind::TimedOut, "it confirms too slowly"))
     }
 }
 

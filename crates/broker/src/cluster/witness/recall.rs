@@ -2,14 +2,16 @@
 
 use super::messages::{self, RecallRequest, RecallResponse};
 use crate::cluster::monitor::Monitor;
+use crate::cluster::witness_memory::WitnessMemory;
 use crate::host::HostError;
 use crate::peers::forwarding::RECONNECT_PAUSE;
-use crate::peers::network::PeerStream;
+use crate::peers::network::{ClusterKey, PeerListener, PeerStream};
 use crate::peers::requests::{self, PeerRequest};
-use crate::peers::service::PrivateService;
+use crate::peers::service::{PrivateService, Service};
 use crate::timing::PEER_TIMEOUT;
 use bytes::Bytes;
 use ottla_types::record::{LogRecord, Witness};
+use std::convert::Infallible;
 use std::io;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -61,14 +63,32 @@ async fn ask_until_deadline(monitor: &Monitor, witness: &Witness) -> io::Result<
     }
 }
 
-/// The witness's side, in any role.
+/// Responds to recalls while the process has no role, or cannot begin it because the bucket is stalled. Whether steps
+/// survive must not depend on the state of their witness.
+pub async fn serve_recalls(
+    key: &ClusterKey,
+    memory: &WitnessMemory,
+    listener: &mut PeerListener,
+) -> Infallible {
+    let memory = memory.clone();
+    let serve = move |stream, request| {
+        let memory = memory.clone();
+        async move { respond_to_recall(&memory, stream, request).await }
+    };
+    requests::serve_each(key, listener, serve).await
+}
+
+/// The witness's side. It closes the connection after any other request.
 pub(in crate::cluster) async fn respond_to_recall(
-    monitor: &Monitor,
+    memory: &WitnessMemory,
     mut stream: PeerStream,
     mut request: PeerRequest,
 ) -> io::Result<()> {
+    if request.service()? != Service::Private(PrivateService::Recall) {
+        return Ok(());
+    }
     let RecallRequest { term, first } = request.decode_private()?;
-    let records = monitor.witness.recall(term, first);
+    let records = memory.recall(term, first);
     let response = RecallResponse { is_complete: records.is_some(), records: records.unwrap_or_default() };
     request.respond_private(&mut stream, &response).await
 }

@@ -7,6 +7,7 @@ use ottla_pattern::Re2Pattern;
 use ottla_sync::Mutex;
 use ottla_types::record::{PermitChanged, TransactionForgotten, TransactionRecord};
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Once};
 
 /// One crash refuses the commits of many producers at once, and the operator needs each name to check its output.
@@ -17,6 +18,10 @@ const MAX_ID_BYTES: usize = 1000;
 #[derive(Debug)]
 pub(crate) struct EarlyAcks {
     pattern: Mutex<Option<Arc<Re2Pattern>>>,
+    /// Whether Kafka Streams needs no match.
+    is_on_for_streams: AtomicBool,
+    /// Whether Kafka Streams has committed on this node. Until then, a cluster without a pattern needs no witness.
+    has_seen_streams: AtomicBool,
     /// For the warning that the pattern has no effect.
     pub(crate) warning: Once,
     pub(crate) refusal_warnings: LogLimit,
@@ -29,6 +34,8 @@ impl EarlyAcks {
     pub(super) fn new(shard: &Shard) -> EarlyAcks {
         EarlyAcks {
             pattern: Mutex::default(),
+            is_on_for_streams: AtomicBool::new(false),
+            has_seen_streams: AtomicBool::new(false),
             warning: Once::new(),
             refusal_warnings: LogLimit::new(REFUSAL_WARNINGS_PER_WINDOW),
             holders: Mutex::new(shard.transactions().permit_holders().map(str::to_owned).collect()),
@@ -41,6 +48,7 @@ impl EarlyAcks {
         let pattern = shard.catalog().settings().early_ack_pattern();
         let pattern = pattern.inspect_err(|error| tracing::warn!(%error, "early acknowledgements are off"));
         *self.pattern.lock() = pattern.ok().flatten().map(Arc::new);
+        self.is_on_for_streams.store(shard.catalog().settings().has_early_acks_for_streams(), Relaxed);
     }
 
     pub(super) fn applied(&self, record: &TransactionRecord) {
@@ -59,9 +67,16 @@ impl EarlyAcks {
         }
     }
 
-    /// Whether any id may be selected, so that the leader needs a witness.
-    pub(crate) fn has_pattern(&self) -> bool {
+    /// Whether any id may be selected.
+    pub(crate) fn needs_witness(&self) -> bool {
         self.pattern.lock().is_some()
+            || (self.is_on_for_streams.load(Relaxed) && self.has_seen_streams.load(Relaxed))
+    }
+
+    /// Call this for a commit of Kafka Streams. Returns whether it is selected by default.
+    pub(crate) fn select_streams(&self) -> bool {
+        self.has_seen_streams.store(true, Relaxed);
+        self.is_on_for_streams.load(Relaxed)
     }
 
     /// Whether the pattern matches the id.

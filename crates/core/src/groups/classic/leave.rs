@@ -20,6 +20,14 @@ impl ClassicGroup {
         results
     }
 
+    /// Ends the generation, and turns away the members that are joining the next one.
+    pub(in crate::groups) fn remove_all(&mut self, turn: &mut Turn) {
+        for member_id in Vec::from_iter(self.members.keys().cloned()) {
+            self.remove(&member_id, turn);
+        }
+        self.complete(turn);
+    }
+
     fn leave_one(&mut self, leaving: &LeavingMember, turn: &mut Turn) -> Result<(), MemberError> {
         let member_id = match (leaving.member_id.as_str(), leaving.instance_id.as_deref()) {
             ("", None) => return Err(MemberError::Unknown),

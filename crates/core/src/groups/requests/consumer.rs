@@ -26,6 +26,12 @@ impl Groups {
         let mut upgraded = None;
         let proposal = match self.groups.get(&request.group_id) {
             Some(Group::Consumer(group)) => group.heartbeat(request, turn)?,
+            // Clients rejoin after this error, but give up on an unknown group.
+            Some(Group::Classic(_)) | None
+                if self.may_lack_groups && request.member_epoch > member_epoch::JOIN =>
+            {
+                return Err(refused("C-51", MembershipError::UnknownMember));
+            }
             _ if request.member_epoch != member_epoch::JOIN => {
                 return Err(refused("G-22", MembershipError::UnknownGroup));
             }

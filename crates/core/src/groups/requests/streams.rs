@@ -43,7 +43,11 @@ impl Groups {
     }
 
     fn create_streams_group(&mut self, request: StreamsRequest, turn: &mut Turn) -> StreamsHeartbeatReply {
-        let topology = request.topology.as_ref().ok_or(MembershipError::UnknownGroup.by("G-151"))?;
+        let unknown = match self.may_lack_groups {
+            true => MembershipError::UnknownMember.by("C-51"),
+            false => MembershipError::UnknownGroup.by("G-151"),
+        };
+        let topology = request.topology.as_ref().ok_or(unknown)?;
         check_topology(topology).map_err(|why| MembershipError::InvalidTopology(why).by("G-157"))?;
         let mut group = StreamsGroup::new(&request.group_id, topology);
         let mut proposal = group.heartbeat(&request, turn)?;
