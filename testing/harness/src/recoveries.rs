@@ -1,13 +1,14 @@
 //! `cargo xtask recoveries`: stock clients keep running while their broker goes back to an earlier copy.
 //! e2e/workload/README.md describes the check.
 
-mod broker;
+mod procedure;
+
+pub(crate) use procedure::RecoveryKind;
 
 use crate::e2e::clients::Client;
-use crate::launch::ottla;
-use crate::process;
+use crate::launch::{Deployment, ottla};
 use crate::workload::{self, Activity, Load, Workload};
-use broker::{Broker, RecoveryKind};
+use crate::{files, process};
 use clap::ValueEnum;
 use std::ops::Range;
 use std::thread::sleep;
@@ -45,7 +46,7 @@ struct Application<'a> {
 /// The fields are dropped in their order.
 struct Run<'a> {
     applications: Vec<Application<'a>>,
-    broker: Broker,
+    broker: Deployment,
 }
 
 pub(crate) fn run(options: &Options) -> Result<(), String> {
@@ -55,16 +56,18 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     for &kind in kinds {
         println!("{kind:?}");
         let mut run = Run::start(kind, &clients)?;
-        run.check().map_err(|why| format!("{why}; see {}", run.broker.folder().display()))?;
+        run.check(kind).map_err(|why| format!("{why}; see {}", run.broker.folder.display()))?;
     }
     Ok(())
 }
 
 impl<'a> Run<'a> {
     fn start(kind: RecoveryKind, clients: &'a [Client]) -> Result<Run<'a>, String> {
-        let broker = Broker::start(kind)?;
+        let mut broker =
+            kind.deployment(&files::fresh_folder(&format!("recoveries/{kind:?}").to_lowercase())?)?;
+        broker.start_all()?;
         let start = |client: &Client, name: &str, activities| {
-            let mut workload = Workload::create(name, activities, &broker.address(), &[], broker.folder())?;
+            let mut workload = Workload::create(name, activities, &broker.bootstrap(), &[], &broker.folder)?;
             start_program(client, &mut workload, &broker).map(|()| workload)
         };
         let mut applications = Vec::new();
@@ -76,18 +79,18 @@ impl<'a> Run<'a> {
         Ok(Run { applications, broker })
     }
 
-    fn check(&mut self) -> Result<(), String> {
+    fn check(&mut self, kind: RecoveryKind) -> Result<(), String> {
         self.await_pipelines(0)?;
         self.await_producers()?;
         self.feed(KEPT)?;
-        self.broker.copy()?;
+        let recovery = kind.copy(&self.broker)?;
         self.feed(LOST)?;
         self.await_pipelines(KEPT.count() + LOST.count())?;
         self.await_producers()?;
-        self.broker.kill();
+        self.broker.nodes[0].kill();
         sleep(REPORT_TIME);
         let recovered = Instant::now();
-        self.broker.recover()?;
+        recovery.run(&mut self.broker)?;
         self.feed(LATER)?;
         self.await_pipelines(KEPT.count() + LATER.count())?;
         let expected = vec![Vec::from_iter([-1].into_iter().chain(KEPT).chain(LATER)); 3];
@@ -95,7 +98,7 @@ impl<'a> Run<'a> {
     }
 
     fn feed(&self, mut values: Range<i64>) -> Result<(), String> {
-        let folder = self.broker.folder();
+        let folder = &self.broker.folder;
         values.try_for_each(|value| {
             self.applications.iter().try_for_each(|one| one.pipeline.feed(value, folder))
         })
@@ -151,8 +154,8 @@ impl Application<'_> {
     }
 }
 
-fn start_program(client: &Client, workload: &mut Workload, broker: &Broker) -> Result<(), String> {
+fn start_program(client: &Client, workload: &mut Workload, broker: &Deployment) -> Result<(), String> {
     let mut command = client.command()?;
     command.env("WORKLOAD_OUTAGES", "1");
-    workload.start(command, LOAD, broker.folder())
+    workload.start(command, LOAD, &broker.folder)
 }

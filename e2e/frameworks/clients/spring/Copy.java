@@ -28,7 +28,7 @@ public final class Copy {
         producers.setTransactionIdPrefix(NAME + "-");
         var template = new KafkaTemplate<>(producers);
         var consumers = new DefaultKafkaConsumerFactory<>(
-                Map.of("bootstrap.servers", BOOTSTRAP, "group.id", NAME,
+                Map.of("bootstrap.servers", BOOTSTRAP, "group.id", NAME, "group.protocol", System.getenv("GROUP_PROTOCOL"),
                         "isolation.level", "read_committed", "auto.offset.reset", "earliest"),
                 new StringDeserializer(), new StringDeserializer());
 

@@ -20,7 +20,7 @@ public final class Copy extends ContextualProcessor<String, String, String, Stri
         Long stored = counts.get(partition);
         long count = stored == null ? 0 : stored;
         counts.put(partition, count + 1);
-        context().forward(record.withValue(partition + "-" + count));
+        context().forward(record.withValue(record.value().replaceFirst("[0-9]+-[0-9]+", partition + "-" + count)));
     }
 
     public static void main(String[] arguments) {
@@ -35,6 +35,7 @@ public final class Copy extends ContextualProcessor<String, String, String, Stri
         settings.putAll(Map.of(
                 "bootstrap.servers", System.getenv("BOOTSTRAP"),
                 "application.id", name,
+                "group.protocol", System.getenv("GROUP_PROTOCOL").equals("classic") ? "classic" : "streams",
                 "state.dir", System.getenv("STATE_DIR"),
                 "processing.guarantee", "exactly_once_v2",
                 "default.key.serde", Serdes.StringSerde.class,

@@ -11,6 +11,7 @@ object Copy extends ZIOAppDefault {
 
   private val consumerSettings = ConsumerSettings(servers)
     .withGroupId(name)
+    .withProperty("group.protocol", sys.env("GROUP_PROTOCOL"))
     .withOffsetRetrieval(Consumer.OffsetRetrieval.Auto(Consumer.AutoOffsetStrategy.Earliest))
     .withReadCommitted(true)
     .withRebalanceSafeCommits(true)

@@ -1,28 +1,31 @@
-//! All nodes crash together, which loses steps that were acknowledged early. Spring Kafka 3 must stay exact, and the
-//! doctor must name each producer whose commit was refused. What the other frameworks do is only reported.
+//! All nodes crash together, which loses steps that were acknowledged early. Every program must stay exact, and the
+//! doctor must name each producer whose commit was refused.
 
 use super::brokers::Brokers;
+use super::doctor;
 use super::run::Run;
-use super::{doctor, error_lines};
-use crate::files;
 use std::collections::BTreeSet;
 
-const MUST_STAY_EXACT: &str = "spring-3";
 /// A crash refuses no commit if it happens to lose no step, and then proves nothing.
 const MAX_EXTRA_CRASHES: u32 = 3;
 
 pub(super) fn check(run: &mut Run, rounds: u32) -> Result<(), String> {
-    run.await_programs()?;
-    let mut refused_ids = Vec::new();
-    let mut diagnosis = Ok(());
-    for number in 1..=rounds + MAX_EXTRA_CRASHES {
+    run.start_programs()?;
+    // A round has one crash under load, and one without.
+    let crashes = 2 * rounds;
+    for number in 1..=crashes + MAX_EXTRA_CRASHES {
         run.await_early_acks()?;
         let earlier = run.brokers.refused_ids()?;
-        run.while_busy(Brokers::crash_all)?;
+        if number.is_multiple_of(2) {
+            run.become_idle()?;
+            run.brokers.crash_all()?;
+        } else {
+            run.while_busy(Brokers::crash_all)?;
+        }
         run.copy_more()?;
         let count = run.brokers.refused_commits()?;
         println!("crash {number} of all nodes: {count} commits refused");
-        refused_ids = run.brokers.refused_ids()?;
+        let refused_ids = run.brokers.refused_ids()?;
         let logged = refused_ids.len() - earlier.len();
         if (logged as i64) < count {
             return Err(format!(
@@ -30,37 +33,16 @@ pub(super) fn check(run: &mut Run, rounds: u32) -> Result<(), String> {
             ));
         }
         // The findings are in the leader's memory, so the doctor knows only the refusals since the last crash.
-        diagnosis = diagnosis.and(doctor::await_findings(&run.brokers, &added(&earlier, &refused_ids)));
-        if number >= rounds && (count > 0 || !refused_ids.is_empty() || !run.brokers.has_pattern) {
-            break;
+        doctor::await_findings(&run.brokers, &added(&earlier, &refused_ids))?;
+        if number >= crashes && (!refused_ids.is_empty() || !run.brokers.has_pattern) {
+            return run.check_outputs();
         }
     }
-    report(run, &refused_ids)?;
-    diagnosis?;
-    if run.brokers.has_pattern && refused_ids.is_empty() {
-        return Err("no crash has made the brokers refuse a commit".to_owned());
-    }
-    Ok(())
+    Err("no crash has made the brokers refuse a commit".to_owned())
 }
 
 /// The ids that occur more often in `all` than in `earlier`.
 fn added<'a>(earlier: &[String], all: &'a [String]) -> BTreeSet<&'a str> {
     let count = |ids: &[String], id: &String| ids.iter().filter(|other| *other == id).count();
     all.iter().filter(|id| count(all, id) > count(earlier, id)).map(String::as_str).collect()
-}
-
-/// Prints what has become of each program. Fails if one that must stay exact has not.
-fn report(run: &Run, refused_ids: &[String]) -> Result<(), String> {
-    let mut failures = Vec::new();
-    for (pipeline, outcome) in run.pipelines.iter().zip(run.outcomes()?) {
-        let program = &pipeline.program;
-        let refusals = refused_ids.iter().filter(|id| program.owns(id)).count();
-        println!("{}: {outcome}; {refusals} commits refused", program.name);
-        let log = files::read(&run.brokers.folder().join(format!("{}.log", program.name)))?;
-        error_lines::distinct(&log).iter().for_each(|line| println!("    {line}"));
-        if program.framework == MUST_STAY_EXACT && !outcome.is_exact() {
-            failures.push(format!("{} {outcome}", program.name));
-        }
-    }
-    if failures.is_empty() { Ok(()) } else { Err(failures.join("; ")) }
 }

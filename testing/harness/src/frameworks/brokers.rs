@@ -21,7 +21,7 @@ pub(super) const SCRAPE_INTERVAL: Duration = Duration::from_millis(200);
 const REFUSAL_WARNING: &str = "refused the commit of a transaction that may have lost steps";
 
 pub(super) struct Brokers {
-    deployment: Deployment,
+    pub(super) deployment: Deployment,
     consoles: Vec<SocketAddr>,
     /// Whether the setting for early acknowledgements is on.
     pub(super) has_pattern: bool,
@@ -29,16 +29,20 @@ pub(super) struct Brokers {
 
 impl Brokers {
     pub(super) fn start(options: &Options) -> Result<Brokers, String> {
-        let folder = files::fresh_folder(&format!("frameworks/{}", options.scenario.name()))?;
-        let layout = if options.scenario == Scenario::Disk { Layout::Folder } else { Layout::Bucket(3) };
-        let mut deployment =
-            Deployment::builder(layout, &folder).store_in_memory(STORE_DELAY).with_metrics().build()?;
-        let has_pattern = !options.no_early_acks;
+        let folder = files::fresh_folder(&options.folder())?;
+        let of_layout =
+            |layout| Deployment::builder(layout, &folder).store_in_memory(STORE_DELAY).with_metrics().build();
+        let mut deployment = match options.scenario {
+            Scenario::Disk => of_layout(Layout::Folder)?,
+            Scenario::Cluster | Scenario::AllNodes => of_layout(Layout::Bucket(3))?,
+            Scenario::Recovery => options.kind.deployment(&folder)?,
+        };
+        let has_pattern = !options.no_early_acks && options.scenario != Scenario::Recovery;
         let mut consoles = Vec::new();
         for node in &mut deployment.nodes {
             consoles.push(node.add_address("--http")?);
-            if has_pattern {
-                node.set([("ottla.transactions.early.ack.pattern", ".*")]);
+            if options.scenario != Scenario::Recovery {
+                node.set([("ottla.transactions.early.ack.pattern", if has_pattern { ".*" } else { "off" })]);
             }
         }
         deployment.start_all()?;
@@ -75,6 +79,9 @@ impl Brokers {
 
     /// Waits until a node leads. The absent node is not asked.
     fn await_leader(&self, absent: Option<usize>) -> Result<usize, String> {
+        if !self.is_cluster() {
+            return Ok(0);
+        }
         poll("a node leads", || {
             let mut candidates = (0..self.consoles.len()).filter(|index| Some(*index) != absent);
             Ok(candidates.find(|index| self.metrics(*index).is_ok_and(|metrics| metrics.is_leader())))

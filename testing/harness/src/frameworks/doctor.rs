@@ -2,6 +2,7 @@
 
 use super::LIMIT;
 use super::brokers::Brokers;
+use super::programs::Program;
 use crate::launch::ottla;
 use crate::{files, process};
 use serde_json::Value;
@@ -33,6 +34,17 @@ pub(super) fn await_findings(brokers: &Brokers, ids: &BTreeSet<&str>) -> Result<
             ));
         }
         sleep(RETRY_PAUSE);
+    }
+}
+
+/// Fails unless a warning names a producer of the program.
+pub(super) fn check_warns_of(brokers: &Brokers, program: &Program) -> Result<(), String> {
+    let findings = findings(brokers)?;
+    save(brokers, &findings)?;
+    let mut warnings = findings.iter().filter(|finding| finding["severity"] == "warning");
+    match warnings.any(|finding| finding["transactional_id"].as_str().is_some_and(|id| program.owns(id))) {
+        true => Ok(()),
+        false => Err(format!("{} hangs, and the doctor does not name it", program.name)),
     }
 }
 

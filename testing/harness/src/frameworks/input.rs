@@ -1,4 +1,5 @@
-//! Writes the input topic as an idempotent producer. The value of a record is `PARTITION-OFFSET`.
+//! Writes the input topic as an idempotent producer. The value of a record is `PARTITION-OFFSET`, and after a
+//! recovery `PARTITION-OFFSET-later`, which differs from that of the lost record.
 
 use super::connection::Connection;
 use super::topics::{INPUT, PARTITIONS};
@@ -19,11 +20,21 @@ pub(super) struct Input {
     connection: Connection,
     /// The number of acknowledged records in each partition.
     counts: [i32; PARTITIONS],
+    /// How many of them are from before the recovery, if there was one.
+    survivors: Option<[i32; PARTITIONS]>,
 }
 
 impl Input {
     pub(super) fn new(connection: Connection) -> Input {
-        Input { connection, counts: [0; PARTITIONS] }
+        Input { connection, counts: [0; PARTITIONS], survivors: None }
+    }
+
+    /// Continues as a new producer after the values that a recovery has left.
+    pub(super) fn continue_after(&mut self, stored: &[String]) {
+        for (partition, count) in self.counts.iter_mut().enumerate() {
+            *count = stored.iter().filter(|value| value.starts_with(&format!("{partition}-"))).count() as i32;
+        }
+        self.survivors = Some(self.counts);
     }
 
     pub(super) fn count(&self) -> i64 {
@@ -31,7 +42,7 @@ impl Input {
     }
 
     pub(super) fn values(&self) -> Vec<String> {
-        let values = |partition| (0..self.counts[partition]).map(move |offset| value(partition, offset));
+        let values = |partition| (0..self.counts[partition]).map(move |offset| self.value(partition, offset));
         (0..PARTITIONS).flat_map(values).collect()
     }
 
@@ -64,7 +75,7 @@ impl Input {
     }
 
     fn write(&mut self, partitions: Range<usize>, records: i32) -> Result<(), String> {
-        let data = partitions.clone().map(|partition| batch(partition, self.counts[partition], records));
+        let data = partitions.clone().map(|partition| self.batch(partition, records));
         let partition_data = data.collect::<Result<_, _>>()?;
         let topic_data = vec![TopicProduceData { name: INPUT.into(), partition_data, ..Default::default() }];
         let request = ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data, ..Default::default() };
@@ -72,21 +83,27 @@ impl Input {
         self.counts[partitions].iter_mut().for_each(|count| *count += records);
         Ok(())
     }
-}
 
-fn value(partition: usize, offset: i32) -> String {
-    format!("{partition}-{offset}")
-}
-
-fn batch(partition: usize, first_offset: i32, records: i32) -> Result<PartitionProduceData, String> {
-    let timestamp = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
-    let mut batch = BatchBuilder::new(Compression::None).producer(PRODUCER_ID, 0, first_offset);
-    for offset in first_offset..first_offset + records {
-        let value = value(partition, offset);
-        batch.push(&NewRecord { timestamp, key: None, value: Some(value.as_bytes()), headers: &[] });
+    fn value(&self, partition: usize, offset: i32) -> String {
+        let is_later = self.survivors.is_some_and(|survivors| offset >= survivors[partition]);
+        format!("{partition}-{offset}{}", if is_later { "-later" } else { "" })
     }
-    let records = Some(batch.build().map_err(|error| error.to_string())?.into());
-    Ok(PartitionProduceData { index: partition as i32, records, ..Default::default() })
+
+    fn batch(&self, partition: usize, records: i32) -> Result<PartitionProduceData, String> {
+        let timestamp = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as i64;
+        let first_offset = self.counts[partition];
+        let (producer_id, sequence) = match self.survivors {
+            None => (PRODUCER_ID, first_offset),
+            Some(survivors) => (PRODUCER_ID + 1, first_offset - survivors[partition]),
+        };
+        let mut batch = BatchBuilder::new(Compression::None).producer(producer_id, 0, sequence);
+        for offset in first_offset..first_offset + records {
+            let value = self.value(partition, offset);
+            batch.push(&NewRecord { timestamp, key: None, value: Some(value.as_bytes()), headers: &[] });
+        }
+        let records = Some(batch.build().map_err(|error| error.to_string())?.into());
+        Ok(PartitionProduceData { index: partition as i32, records, ..Default::default() })
+    }
 }
 
 fn is_acknowledged(response: &ProduceResponse) -> bool {

@@ -51,7 +51,7 @@ impl fmt::Display for Fault {
 }
 
 pub(super) fn check(run: &mut Run, rounds: u32) -> Result<(), String> {
-    run.await_programs()?;
+    run.start_programs()?;
     let faults = faults(&run.brokers);
     let mut result = Ok(());
     for fault in (0..rounds).flat_map(|_| &faults) {
@@ -65,7 +65,7 @@ pub(super) fn check(run: &mut Run, rounds: u32) -> Result<(), String> {
         println!("all programs have continued after {fault} ({:.0?})", begun.elapsed());
     }
     // The outputs also show what harm a failure has done.
-    result.and(check_outputs(run))?;
+    result.and(run.check_outputs())?;
     check_single_broker_waits(&run.brokers)
 }
 
@@ -112,17 +112,6 @@ fn check_no_refusals(brokers: &Brokers) -> Result<(), String> {
         0 => Ok(()),
         count => Err(format!("ottla_early_ack_refused_commits_total is {count}")),
     }
-}
-
-fn check_outputs(run: &Run) -> Result<(), String> {
-    let mut inexact = Vec::new();
-    for (pipeline, outcome) in run.pipelines.iter().zip(run.outcomes()?) {
-        println!("{}: {outcome}", pipeline.program.name);
-        if !outcome.is_exact() {
-            inexact.push(format!("{} {outcome}", pipeline.program.name));
-        }
-    }
-    if inexact.is_empty() { Ok(()) } else { Err(inexact.join("; ")) }
 }
 
 /// A single broker has no witness, so every step must wait for its disk.

@@ -6,7 +6,6 @@ use super::programs::Program;
 use super::topics;
 use crate::program::Running;
 use std::path::Path;
-use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -16,22 +15,26 @@ const SETTLING_TIME: Duration = Duration::from_secs(3);
 pub(super) struct Pipeline {
     pub(super) program: Program,
     pub(super) state: State,
+    /// How often it has exited or hung, and was started again.
+    pub(super) restarts: Vec<State>,
     running: Running,
     /// The number of input records before the offsets of its group.
-    committed: i64,
+    pub(super) committed: i64,
 }
 
 impl Pipeline {
-    pub(super) fn start(
-        program: Program,
-        mut command: Command,
-        bootstrap: &str,
-        folder: &Path,
-    ) -> Result<Pipeline, String> {
-        command.env("BOOTSTRAP", bootstrap).env("NAME", &program.name);
-        command.env("STATE_DIR", folder.join("state").join(&program.name));
+    pub(super) fn start(program: Program, bootstrap: &str, folder: &Path) -> Result<Pipeline, String> {
+        let mut command = program.command()?;
+        command.env("BOOTSTRAP", bootstrap).env("STATE_DIR", folder.join("state").join(&program.name));
         let running = Running::start(command, folder, &program.name, |_| ())?;
-        Ok(Pipeline { program, state: State::Running, running, committed: 0 })
+        Ok(Pipeline { program, state: State::Running, restarts: Vec::new(), running, committed: 0 })
+    }
+
+    /// What a supervisor or an operator does with a program that has exited or hangs.
+    pub(super) fn restart(mut self, bootstrap: &str, folder: &Path) -> Result<Pipeline, String> {
+        self.running.kill();
+        self.restarts.push(self.state);
+        Ok(Pipeline { restarts: self.restarts, ..Pipeline::start(self.program, bootstrap, folder)? })
     }
 
     pub(super) fn is_behind(&self, input_count: i64) -> bool {
@@ -49,9 +52,17 @@ impl Pipeline {
     }
 
     /// Compares each output with the input. Call this when the program is no longer behind.
-    pub(super) fn outcome(&self, bootstrap: &str, input: &[String]) -> Result<Outcome, String> {
+    pub(super) fn outcome(
+        &self,
+        bootstrap: &str,
+        input: &[String],
+        is_recovered: bool,
+    ) -> Result<Outcome, String> {
         let mut outputs = Vec::new();
-        for topic in self.program.outputs() {
+        // Nothing repeats a transaction without offsets that a recovery has lost or failed.
+        for topic in
+            self.program.outputs().into_iter().filter(|topic| !is_recovered || *topic == self.program.name)
+        {
             outputs.push((topic.clone(), compare_when_complete(bootstrap, &topic, input)?));
         }
         Ok(Outcome { state: self.state, lag: input.len() as i64 - self.committed, outputs })

@@ -1,26 +1,38 @@
 //! The programs of the check: the clients of e2e/frameworks/clients.toml, and the modes of those that have several.
 
+use super::Protocol;
 use crate::e2e::clients::{self, Client};
 use std::process::Command;
+use std::sync::Arc;
 
 const SPRING_MODES: [&str; 4] = ["record", "batch", "cached", "shared"];
+/// The others use Java 3, whose consumer has it only as a preview, or give librdkafka settings of the classic protocol.
+const WITH_CONSUMER_PROTOCOL: [&str; 4] = ["spring-4", "quarkus", "zio", "streams"];
 
+#[derive(Clone)]
 pub(super) struct Program {
     /// Of its group and its output topic. Its transactional ids begin with it.
     pub(super) name: String,
-    /// The name of its client in the table.
-    pub(super) framework: String,
+    client: Arc<Client>,
+    protocol: Protocol,
     mode: Option<&'static str>,
 }
 
 impl Program {
-    fn all_of(client: &Client) -> Vec<Program> {
-        let program = |name, mode| Program { name, framework: client.name.clone(), mode };
+    fn all_of(client: &Arc<Client>, protocol: Protocol) -> Vec<Program> {
+        let program = |name, mode| Program { name, client: Arc::clone(client), protocol, mode };
         if client.name.starts_with("spring-") {
             SPRING_MODES.map(|mode| program(format!("{}-{mode}", client.name), Some(mode))).into()
         } else {
             vec![program(client.name.clone(), None)]
         }
+    }
+
+    pub(super) fn command(&self) -> Result<Command, String> {
+        let mut command = self.client.command()?;
+        let protocol = format!("{:?}", self.protocol).to_lowercase();
+        command.args(self.mode).env("NAME", &self.name).env("GROUP_PROTOCOL", protocol);
+        Ok(command)
     }
 
     /// Whether its producers also run transactions without offsets, which disqualify them from early acknowledgements.
@@ -39,30 +51,25 @@ impl Program {
     }
 
     fn is_named(&self, name: &String) -> bool {
-        *name == self.name || *name == self.framework
+        *name == self.name || *name == self.client.name
     }
 }
 
-/// Installs the programs with these names, or all if there is no name. Returns each with its command.
-pub(super) fn prepare(names: &[String]) -> Result<Vec<(Program, Command)>, String> {
-    let clients = clients::load_from("e2e/frameworks", &[])?;
-    let all: Vec<Program> = clients.iter().flat_map(Program::all_of).collect();
-    if let Some(name) = names.iter().find(|name| !all.iter().any(|program| program.is_named(name))) {
-        let known: Vec<&str> = all.iter().map(|program| program.name.as_str()).collect();
+/// Installs the programs with these names, or all that have the protocol if there is no name.
+pub(super) fn prepare(names: &[String], protocol: Protocol) -> Result<Vec<Program>, String> {
+    let mut clients = clients::load_from("e2e/frameworks", &[])?;
+    clients.retain(|client| {
+        protocol == Protocol::Classic || WITH_CONSUMER_PROTOCOL.contains(&client.name.as_str())
+    });
+    let of_client = |client| Program::all_of(&Arc::new(client), protocol);
+    let mut programs: Vec<Program> = clients.into_iter().flat_map(of_client).collect();
+    if let Some(name) = names.iter().find(|name| !programs.iter().any(|program| program.is_named(name))) {
+        let known: Vec<&str> = programs.iter().map(|program| program.name.as_str()).collect();
         return Err(format!("no program {name}; there are {}", known.join(", ")));
     }
-    let mut prepared = Vec::new();
-    for client in &clients {
-        let mut programs = Program::all_of(client);
-        programs.retain(|program| names.is_empty() || names.iter().any(|name| program.is_named(name)));
-        if !programs.is_empty() {
-            client.prepare()?;
-        }
-        for program in programs {
-            let mut command = client.command()?;
-            command.args(program.mode);
-            prepared.push((program, command));
-        }
+    programs.retain(|program| names.is_empty() || names.iter().any(|name| program.is_named(name)));
+    for modes in programs.chunk_by(|one, next| Arc::ptr_eq(&one.client, &next.client)) {
+        modes[0].client.prepare()?;
     }
-    Ok(prepared)
+    Ok(programs)
 }

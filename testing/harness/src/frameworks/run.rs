@@ -3,19 +3,16 @@
 use super::brokers::{Brokers, SCRAPE_INTERVAL};
 use super::connection::Connection;
 use super::input::Input;
-use super::outcome::{Outcome, State};
+use super::outcome::State;
 use super::pipeline::Pipeline;
 use super::programs::{self, Program};
-use super::{LIMIT, Options, topics};
+use super::{LIMIT, Options, Scenario, doctor, topics};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 /// A dozen JVMs start at once.
 const START_LIMIT: Duration = Duration::from_secs(300);
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
-/// A program that has dropped the last record of a partition commits that offset only with the next record. So every
-/// partition gets another record after this time without progress.
-const NUDGE_INTERVAL: Duration = Duration::from_secs(10);
 /// Records per partition that are written just before a fault, so that every program is inside a transaction.
 const BACKLOG: i32 = 2;
 const MAX_FAULT_DELAY_MILLIS: u64 = 200;
@@ -24,26 +21,28 @@ const MAX_IDLE_TIME: Duration = Duration::from_secs(3);
 const IDLE_ATTEMPTS: usize = 10;
 
 pub(super) struct Run {
-    pub(super) pipelines: Vec<Pipeline>,
+    /// Those that have not started yet.
+    programs: Vec<Program>,
+    pipelines: Vec<Pipeline>,
     pub(super) brokers: Brokers,
-    input: Input,
+    pub(super) input: Input,
     connection: Connection,
     hang_time: Duration,
+    scenario: Scenario,
 }
 
 impl Run {
-    pub(super) fn start(options: &Options) -> Result<Run, String> {
-        let programs = programs::prepare(&options.programs)?;
+    pub(super) fn new(options: &Options) -> Result<Run, String> {
+        let programs = programs::prepare(&options.programs, options.protocol)?;
         let brokers = Brokers::start(options)?;
-        let bootstrap = brokers.bootstrap();
-        let outputs: Vec<String> = programs.iter().flat_map(|(program, _)| program.outputs()).collect();
-        topics::create(&bootstrap, &outputs)?;
-        let start = |(program, command)| Pipeline::start(program, command, &bootstrap, brokers.folder());
+        topics::create(&brokers.bootstrap(), &Vec::from_iter(programs.iter().flat_map(Program::outputs)))?;
         Ok(Run {
-            pipelines: programs.into_iter().map(start).collect::<Result<_, _>>()?,
+            programs,
+            pipelines: Vec::new(),
             input: Input::new(brokers.connection()),
             connection: brokers.connection(),
             hang_time: Duration::from_secs(options.hang_seconds),
+            scenario: options.scenario,
             brokers,
         })
     }
@@ -52,34 +51,50 @@ impl Run {
         self.pipelines.into_iter().for_each(Pipeline::kill);
     }
 
-    /// Waits until every program has started and has copied its first records.
-    pub(super) fn await_programs(&mut self) -> Result<(), String> {
+    /// Returns when every program has copied its first records.
+    pub(super) fn start_programs(&mut self) -> Result<(), String> {
+        for program in std::mem::take(&mut self.programs) {
+            self.pipelines.push(Pipeline::start(program, &self.brokers.bootstrap(), self.brokers.folder())?);
+        }
         self.input.write_to_all(1)?;
         self.catch_up(START_LIMIT)?;
         self.check_running().map_err(|why| format!("{why} before any fault"))
     }
 
-    /// Writes to every partition, and waits until each program has committed all input, has exited or hangs.
+    /// Writes to every partition, and waits until each program has committed all input. Where the broker may fail a
+    /// transaction, a program that has exited or hangs gets one restart.
     pub(super) fn copy_more(&mut self) -> Result<(), String> {
         self.input.write_to_all(1)?;
-        self.catch_up(self.hang_time)
+        self.catch_up(self.hang_time)?;
+        if matches!(self.scenario, Scenario::Cluster | Scenario::Disk) {
+            return Ok(());
+        }
+        for pipeline in self.pipelines.iter().filter(|pipeline| pipeline.state == State::Hung) {
+            doctor::check_warns_of(&self.brokers, &pipeline.program)?;
+        }
+        for pipeline in
+            Vec::from_iter(self.pipelines.extract_if(.., |pipeline| pipeline.state != State::Running))
+        {
+            self.pipelines.push(pipeline.restart(&self.brokers.bootstrap(), self.brokers.folder())?);
+        }
+        self.catch_up(START_LIMIT)?;
+        self.check_running().map_err(|why| format!("{why} after its restart"))
+    }
+
+    /// Forgets the input and the progress that the recovery has lost.
+    pub(super) fn continue_after_recovery(&mut self) -> Result<(), String> {
+        self.input.continue_after(&topics::read(&self.brokers.bootstrap(), topics::INPUT)?);
+        self.pipelines.iter_mut().for_each(|pipeline| pipeline.committed = 0);
+        Ok(())
     }
 
     fn catch_up(&mut self, hang_time: Duration) -> Result<(), String> {
         let mut last_progress = vec![Instant::now(); self.pipelines.len()];
-        let mut last_change = Instant::now();
         while self.pipelines.iter().any(|pipeline| pipeline.is_behind(self.input.count())) {
             sleep(PROGRESS_INTERVAL);
-            if last_change.elapsed() > NUDGE_INTERVAL {
-                self.input.write_to_all(1)?;
-                last_change = Instant::now();
-            }
             for (pipeline, last_progress) in self.pipelines.iter_mut().zip(&mut last_progress) {
-                if !pipeline.is_behind(self.input.count()) {
+                if !pipeline.is_behind(self.input.count()) || pipeline.observe(&mut self.connection)? {
                     *last_progress = Instant::now();
-                } else if pipeline.observe(&mut self.connection)? {
-                    *last_progress = Instant::now();
-                    last_change = Instant::now();
                 } else if pipeline.state == State::Running && last_progress.elapsed() > hang_time {
                     pipeline.state = State::Hung;
                 }
@@ -135,11 +150,23 @@ impl Run {
         Err(format!("the programs need more than {MAX_IDLE_TIME:?} to copy one record"))
     }
 
-    /// The outcome of each pipeline, in their order. Call this after [`Run::copy_more`].
-    pub(super) fn outcomes(&self) -> Result<Vec<Outcome>, String> {
-        let bootstrap = self.brokers.bootstrap();
+    /// Prints what has become of each program, and fails unless all are exact. Call this after [`Run::copy_more`].
+    pub(super) fn check_outputs(&self) -> Result<(), String> {
         let input = self.input.values();
-        self.pipelines.iter().map(|pipeline| pipeline.outcome(&bootstrap, &input)).collect()
+        let mut inexact = Vec::new();
+        for pipeline in &self.pipelines {
+            let outcome =
+                pipeline.outcome(&self.brokers.bootstrap(), &input, self.scenario == Scenario::Recovery)?;
+            let Pipeline { program, restarts, .. } = pipeline;
+            match restarts.is_empty() {
+                true => println!("{}: {outcome}", program.name),
+                false => println!("{}: {outcome}, with restarts: {restarts:?}", program.name),
+            }
+            if !outcome.is_exact() {
+                inexact.push(format!("{} {outcome}", program.name));
+            }
+        }
+        if inexact.is_empty() { Ok(()) } else { Err(inexact.join("; ")) }
     }
 }
 
