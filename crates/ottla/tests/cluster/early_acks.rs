@@ -310,13 +310,13 @@ async fn t_305_steps_wait_when_the_log_is_far_behind_or_the_lease_has_ended() {
         let mut producer = Producer::start(&node).await;
         node.gate.close();
         if has_lease {
-            // Two of these fill a segment of 1 MiB, but the current one may have room for only one.
-            for _ in 0..31 {
+            let log = node.server.as_ref().unwrap().context().reader();
+            while log.end().0 + 500_000 <= log.durable().0 + (16 << 20) {
                 producer.produce(500_000).await;
             }
         } else {
             cluster.bucket.sleep(Duration::from_secs(3));
         }
-        producer.assert_produce_waits(900_000).await;
+        producer.assert_produce_waits(500_000).await;
     }
 }
