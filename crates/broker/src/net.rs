@@ -160,8 +160,8 @@ pub(crate) trait RequestHandler: Send + Sync + 'static {
         recording: Option<&Recording>,
     ) -> Result<ReplyFuture, BeginError>;
 
-    /// Called after responses were sent. If the result completes before the next request arrives, the connection closes,
-    /// for the reason that it gives.
+    /// Called after responses were sent. If the result completes before the next request arrives, the connection
+    /// closes, for the reason that it gives.
     fn watch_silence(&self, _session: &Self::Session) -> Option<SilenceWatch> {
         None
     }

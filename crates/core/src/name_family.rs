@@ -30,7 +30,8 @@ pub(crate) fn family_of(name: &str) -> Key {
     key((words.clone().take_while(|word| is_fixed(word)).collect::<Vec<_>>(), words.count()))
 }
 
-/// The first words of a name, with `#` in place of each generated one. Unlike a key, it is stored, so it must not change.
+/// The first words of a name, with `#` in place of each generated one. Unlike a key, it is stored, so it must not
+/// change.
 pub(crate) fn template_of(name: &str) -> String {
     let words = name.split(|letter: char| !letter.is_alphanumeric()).take(TEMPLATE_WORDS);
     Vec::from_iter(words.map(|word| if is_fixed(word) { word } else { "#" })).join("-")

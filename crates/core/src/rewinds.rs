@@ -102,8 +102,8 @@ impl Rewinds {
         self.links.bytes()
     }
 
-    /// Tells whether a transactional producer is from before a recovery, so that all its requests are refused. Its id can
-    /// be too high if the same copy was restored before.
+    /// Tells whether a transactional producer is from before a recovery, so that all its requests are refused. Its id
+    /// can be too high if the same copy was restored before.
     pub(crate) fn fence(&self, transactions: &Transactions) -> impl Fn(ProducerId) -> bool + use<> {
         let issued = self.fenced_below.map(|below| below..transactions.first_unreserved_id());
         move |producer_id| {

@@ -62,8 +62,8 @@ impl<'a> Restore<'a> {
         Ok(Arc::new(objects))
     }
 
-    /// Checks that the cluster has stopped in an orderly way, and that the bucket has the ranges of the log, the runs and
-    /// the data objects that the replayed state needs. It only lists them.
+    /// Checks that the cluster has stopped in an orderly way, and that the bucket has the ranges of the log, the runs
+    /// and the data objects that the replayed state needs. It only lists them.
     ///
     /// # Errors
     /// The bucket fails, or lacks something.
@@ -87,9 +87,9 @@ impl<'a> Restore<'a> {
         needed.find(|name| !present.contains(name)).map_or(Ok(()), |name| Err(missing_records(name)))
     }
 
-    /// Copies to an empty `target` the segments that replay reads, and those with a range that `is_needed`. With `runs`,
-    /// it also copies these and the snapshot, and the folder is independent of the bucket. Without, the folder continues
-    /// the archive.
+    /// Copies to an empty `target` the segments that replay reads, and those with a range that `is_needed`. With
+    /// `runs`, it also copies these and the snapshot, and the folder is independent of the bucket. Without, the folder
+    /// continues the archive.
     ///
     /// # Errors
     /// The bucket or the target fails, or a leader has deleted a needed object meanwhile.

@@ -30,7 +30,8 @@ pub(crate) enum Workaround {
     /// does not look for another coordinator after that error.
     ForwardGroupAdministration,
     /// The connection is closed if no offsets follow AddOffsetsToTxn. librdkafka stops connecting to a broker that
-    /// Metadata omits, but waits for it as the group's coordinator until one of its other connections changes its state.
+    /// Metadata omits, but waits for it as the group's coordinator until one of its other connections changes its
+    /// state.
     CloseIfOffsetsAreLate,
     /// A leader that has resigned resets the connection instead of completing the handshake. librdkafka would take it
     /// for a usable broker, and it retries a Metadata request only where it first sent it. A new consumer that has run

@@ -1,9 +1,9 @@
 //! Follows a transaction that the broker has failed after a crash or a recovery, until its input is processed again.
 //!
-//! The refusal is a warning at once, because an application that exits or hangs gives no further sign. If the broker has
-//! rewound the producer's groups, it becomes a note when one of them gets offsets again. Otherwise, for each input
-//! partition of the id's refused transactions, a consumer must have looked up the committed offset, or a transaction must
-//! have sent the same offset again. A Fetch is no evidence, because it does not name its group.
+//! The refusal is a warning at once, because an application that exits or hangs gives no further sign. If the broker
+//! has rewound the producer's groups, it becomes a note when one of them gets offsets again. Otherwise, for each input
+//! partition of the id's refused transactions, a consumer must have looked up the committed offset, or a transaction
+//! must have sent the same offset again. A Fetch is no evidence, because it does not name its group.
 
 use super::{MAX_NAME_BYTES, Observer, with_producer};
 use crate::event::{Ending, InputPosition, Partition, TransactionalRequest};
@@ -76,8 +76,8 @@ fn symptom(producer: &Producer, is_rewound: bool) -> Symptom {
 }
 
 impl Observer {
-    /// A request was refused because a crash or a recovery may have lost steps of its transaction, and these groups were
-    /// rewound. This observer may have seen none of the steps.
+    /// A request was refused because a crash or a recovery may have lost steps of its transaction, and these groups
+    /// were rewound. This observer may have seen none of the steps.
     pub fn lost_steps(&mut self, request: &TransactionalRequest<'_>, rewound_groups: &[String]) {
         with_producer(&mut self.producers, request, |producer| {
             let open = producer.continue_transaction(request).filter(|_| rewound_groups.is_empty());

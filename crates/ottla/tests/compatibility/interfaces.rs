@@ -1,5 +1,6 @@
 //! Commands, flags, configuration keys, routes, JSON fields and metrics: interfaces.txt has a line for each that a
-//! release has had. So a removal shows in the diff of a change, where a reviewer can ask for its entry in the changelog.
+//! release has had. So a removal shows in the diff of a change, where a reviewer can ask for its entry in the
+//! changelog.
 
 use crate::compatibility::fixture::{FIRST, Medium, Storage};
 use crate::compatibility::program::{HISTORY, Program, Server, http_request};
