@@ -230,6 +230,7 @@ impl Shard {
                 self.groups.step_share(now, self.wall(now), command, &self.catalog, out)
             }
             Input::Offsets(command) => {
+                self.note_memberless_offsets(&command);
                 let wall = self.wall(now);
                 let may_record = self.nodes.allows(REWINDS_LEVEL);
                 let Shard { catalog, transactions, groups, rewinds, .. } = self;

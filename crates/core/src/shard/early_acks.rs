@@ -38,6 +38,16 @@ impl Shard {
         }
     }
 
+    pub(super) fn note_memberless_offsets(&mut self, command: &OffsetCommand) {
+        if let OffsetCommand::StageOffsets(stage, _) = command
+            && stage.member.generation < 0
+            && self.groups.member_count(&stage.member.group_id) > 0
+        {
+            let owner = (stage.producer_id, stage.producer_epoch);
+            self.transactions.note_memberless(&stage.transactional_id, owner);
+        }
+    }
+
     /// A rejection may depend on records that are not durable yet, so only a fully successful reply is sent early.
     fn route_early(&mut self, now: Millis, input: Input, out: &mut Effects) {
         // The broker reads the original of a presumed duplicate from the log.

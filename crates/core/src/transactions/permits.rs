@@ -54,6 +54,8 @@ pub(super) struct Permits {
     earned: BTreeMap<String, Entitlement>,
     /// The ids whose current producer has committed a transaction that it may be unable to repeat.
     barred: BTreeSet<String>,
+    /// The owner of each id's last transaction whose offsets did not name a member of their group. Volatile.
+    memberless: BTreeMap<String, (ProducerId, ProducerEpoch)>,
     /// Permit holders inherited from an earlier leader that no tick has processed yet. Volatile.
     inherited: BTreeSet<String>,
     /// The position up to which the log is durable. Volatile.
@@ -133,6 +135,7 @@ impl Permits {
         self.remove(transactional_id);
         self.earned.remove(transactional_id);
         self.barred.remove(transactional_id);
+        self.memberless.remove(transactional_id);
     }
 
     fn remove(&mut self, transactional_id: &str) {
@@ -220,12 +223,14 @@ impl Permits {
     ///
     /// A transaction with offsets can be repeated from its input. One without, such as Flink's, may count as prepared
     /// once its records are acknowledged. A producer that has committed one will probably begin another (T-300).
+    /// Offsets that name no member don't count: Micronaut sends those of a whole poll with each of its records.
     fn earn(&mut self, end: &EndTxn, has_offsets: bool) -> Permit {
         let id = &end.transactional_id;
+        let is_memberless = self.memberless.remove(id) == Some((end.producer_id, end.producer_epoch));
         self.earned.remove(id);
         match end.early_acks {
             _ if self.barred.contains(id) => Permit::Barred,
-            Some(terms) if has_offsets => {
+            Some(terms) if has_offsets && !is_memberless => {
                 self.earned
                     .insert(id.clone(), Entitlement { permit: terms.permit, connection: end.connection });
                 terms.permit
@@ -281,7 +286,8 @@ impl Permits {
     }
 
     pub(super) fn check_state(&self, table: &BTreeMap<String, Transaction>) {
-        for id in self.holders.keys().chain(self.earned.keys()).chain(&self.barred).chain(&self.inherited) {
+        let ids = self.holders.keys().chain(self.earned.keys()).chain(self.memberless.keys());
+        for id in ids.chain(&self.barred).chain(&self.inherited) {
             debug_check!(table.contains_key(id), "the permit of {id} outlives the id");
         }
     }
@@ -309,6 +315,13 @@ impl Transactions {
 
     pub(crate) fn durable(&mut self, position: LogPosition) {
         self.permits.durable = position.0;
+    }
+
+    /// Call this for offsets that name no member, although their group has some.
+    pub(crate) fn note_memberless(&mut self, transactional_id: &str, owner: (ProducerId, ProducerEpoch)) {
+        if self.table.get(transactional_id).is_some_and(|known| known.is_current(owner.0, owner.1)) {
+            self.permits.memberless.insert(transactional_id.to_owned(), owner);
+        }
     }
 
     /// Call this before the record of a commit, so that no prefix of the log has the commit under the wrong permit.

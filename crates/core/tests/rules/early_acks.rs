@@ -179,6 +179,15 @@ fn t_300_a_producer_that_has_committed_without_offsets_earns_no_permit_unless_it
 }
 
 #[test]
+fn t_300_offsets_that_name_no_member_earn_no_permit_if_their_group_has_members() {
+    let mut pipeline = Pipeline::new(Permit::AllSteps);
+    pipeline.world.join("consumer");
+    pipeline.steps();
+    pipeline.end(true).unwrap();
+    assert_eq!(pipeline.steps(), [false; 3]);
+}
+
+#[test]
 fn t_300_a_cheap_topic_overrides_only_the_default_of_kafka_streams() {
     for is_default in [false, true] {
         let mut pipeline = Pipeline::new(Permit::AllSteps);

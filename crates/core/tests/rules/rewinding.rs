@@ -34,7 +34,7 @@ impl World {
         kind(reply).map(drop)
     }
 
-    fn join(&mut self, member_id: &str) {
+    pub(super) fn join(&mut self, member_id: &str) {
         self.heartbeat("g", member_id, 0).unwrap();
     }
 
