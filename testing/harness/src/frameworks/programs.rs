@@ -35,8 +35,13 @@ impl Program {
         Ok(command)
     }
 
-    /// Whether its producers also run transactions without offsets, which disqualify them from early acknowledgements.
-    pub(super) fn shares_producers(&self) -> bool {
+    /// Micronaut's offsets name no member (T-300).
+    pub(super) fn earns_early_acks(&self) -> bool {
+        !self.shares_producers() && self.client.name != "micronaut"
+    }
+
+    /// Whether its producers also run transactions without offsets.
+    fn shares_producers(&self) -> bool {
         self.mode == Some("shared")
     }
 

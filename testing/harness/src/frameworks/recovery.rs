@@ -2,6 +2,7 @@
 //! survived or came later exactly once.
 
 use super::run::Run;
+use super::topics;
 use crate::recoveries::RecoveryKind;
 use std::thread::sleep;
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub(super) enum Situation {
 
 pub(super) fn check(run: &mut Run, kind: RecoveryKind, situation: Situation) -> Result<(), String> {
     if situation == Situation::Unknown {
+        topics::create_changelog(&run.brokers.bootstrap())?;
         run.input.write_to_all(1)?;
     } else {
         run.start_programs()?;

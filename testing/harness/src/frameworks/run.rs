@@ -118,8 +118,7 @@ impl Run {
             return Ok(());
         }
         let running = self.pipelines.iter().filter(|pipeline| pipeline.state == State::Running);
-        let programs =
-            running.map(|pipeline| &pipeline.program).filter(|program| !program.shares_producers());
+        let programs = running.map(|pipeline| &pipeline.program).filter(|program| program.earns_early_acks());
         self.brokers.await_witness()?;
         self.input.write_during(|| await_early_acks(&self.brokers, programs.collect()))
     }

@@ -24,6 +24,14 @@ pub(super) fn create(bootstrap: &str, outputs: &[String]) -> Result<(), String> 
     Ok(())
 }
 
+/// Kafka Streams would create it by itself, but cannot do so again while it runs.
+pub(super) fn create_changelog(bootstrap: &str) -> Result<(), String> {
+    let mut command = Command::new(ottla::binary());
+    command.args(["topic", "create", "streams-counts-changelog", &format!("--partitions={PARTITIONS}")]);
+    command.args(["--config", "cleanup.policy=compact", "-b", bootstrap]);
+    process::output(&mut command, LIMIT).map(drop)
+}
+
 /// The values that a read_committed consumer sees. A node that changes its role ends the consumer, which then starts
 /// over.
 pub(super) fn read(bootstrap: &str, topic: &str) -> Result<Vec<String>, String> {
