@@ -1,8 +1,8 @@
 //! DescribeCluster 0-2: the live brokers. The leader of the log is the controller. A request for controllers
-//! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. A recent leader that has left is a fenced broker.
+//! (KIP-919) is MISMATCHED_ENDPOINT_TYPE. A former leader that Metadata still names is a fenced broker.
 
 use crate::context::Context;
-use crate::peers::routing::BrokerEndpoint;
+use crate::peers::routing::{BrokerEndpoint, FORMER_LEADER_TIME};
 use crate::security::authorizer::Resource;
 use crate::session::Session;
 use ottla_types::acl::Operation;
@@ -42,7 +42,7 @@ fn cluster(ctx: &Context, session: &Session, request: &DescribeClusterRequest) -
         rack,
         ..Default::default()
     };
-    let former_leaders = ctx.host.cluster().former_leaders.recent();
+    let former_leaders = ctx.host.cluster().former_leaders.within(FORMER_LEADER_TIME);
     let absent = brokers.absent(&former_leaders, session.listener_name()).into_iter();
     let fenced = absent
         .filter(|_| request.include_fenced_brokers)

@@ -10,7 +10,9 @@ use super::common::topic_error;
 use super::describe_cluster::visible_operations;
 use crate::context::{Context, random_topic_id, to_topic_id, to_uuid};
 use crate::host::HostError;
-use crate::peers::routing::{BrokerEndpoint, Brokers, TopicLayout};
+use crate::peers::routing::{
+    BrokerEndpoint, Brokers, FORMER_LEADER_TIME, FORMER_LEADER_TIME_WITHOUT_TOPICS, TopicLayout,
+};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::{Session, Workaround};
 use crate::work::pieces::by_keys;
@@ -20,6 +22,7 @@ use ottla_core::catalog::{
 };
 use ottla_types::TopicId;
 use ottla_types::acl::Operation;
+use ottla_types::record::Node;
 use ottla_wire::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -82,6 +85,7 @@ pub(crate) async fn answer(
 ) -> Result<MetadataResponse, AnswerError> {
     let Some(selection) = selection(&request, version) else { return Ok(refused(&request)) };
     let brokers = ctx.brokers(session);
+    let named = named_brokers(ctx, session, &brokers, &request);
     let mut topics = match selection {
         TopicSelection::All => all(ctx, session, &brokers).await?,
         TopicSelection::Ids(ids) => by_id(ctx, &brokers, ids).await?,
@@ -105,7 +109,7 @@ pub(crate) async fn answer(
         if request.allow_auto_topic_creation { ctx.mutations(session, false).throttle_millis() } else { 0 };
     let mut response = MetadataResponse {
         throttle_time_ms,
-        brokers: brokers.all.iter().cloned().map(broker).collect(),
+        brokers: named,
         cluster_id: Some(ctx.cluster_id.clone()),
         controller_id: brokers.controller_id,
         topics,
@@ -115,6 +119,31 @@ pub(crate) async fn answer(
         response.cluster_authorized_operations = visible_operations(ctx, session);
     }
     Ok(response)
+}
+
+/// The live brokers, plus absent former coordinators for clients that would hang if those were not listed.
+fn named_brokers(
+    ctx: &Context,
+    session: &Session,
+    brokers: &Brokers,
+    request: &MetadataRequest,
+) -> Vec<MetadataResponseBroker> {
+    let needs_absent = session.needs(Workaround::ListFormerLeaders);
+    let coordinators = if needs_absent { former_coordinators(ctx, request) } else { Vec::new() };
+    let absent = brokers.absent(&coordinators, session.listener_name());
+    // Some clients send their next request to the first broker.
+    brokers.all.iter().cloned().chain(absent).map(broker).collect()
+}
+
+/// The nodes that the sender of this request may remember as its coordinator.
+fn former_coordinators(ctx: &Context, request: &MetadataRequest) -> Vec<Node> {
+    let cluster = ctx.host.cluster();
+    if request.topics.as_ref().is_none_or(Vec::is_empty) {
+        return cluster.former_leaders.within(FORMER_LEADER_TIME_WITHOUT_TOPICS);
+    }
+    let mut nodes = cluster.former_leaders.within(FORMER_LEADER_TIME);
+    nodes.extend(cluster.former_leaders.possibly_within(&cluster.placed_nodes(), FORMER_LEADER_TIME));
+    nodes
 }
 
 /// The topics of a request; none if the request is not legal in its version. Ids are for version 12 and later, and a

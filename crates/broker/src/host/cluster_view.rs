@@ -32,7 +32,7 @@ impl ClusterView {
             level: nodes.level().into(),
             is_draining: AtomicBool::new(false),
             shares: NodeShares::new(nodes.live().map(|node| node.id), join_delay),
-            former_leaders: FormerLeaders::default(),
+            former_leaders: FormerLeaders::new(nodes),
         }
     }
 

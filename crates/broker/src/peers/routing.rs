@@ -3,6 +3,9 @@
 //! Every node can serve every partition, so the choice only spreads the load, and nothing is copied when it changes.
 //! A partition goes to the node that a client has assigned it to, and the others are [spread](super::spreading). A
 //! client that names its zone is sent to the nodes of that zone.
+//!
+//! For some clients (`Workaround::ListFormerLeaders`), a leader that has left remains among the brokers for a while,
+//! without partitions.
 
 use super::spreading::{self, Member};
 use ottla_core::catalog::{Assignments, Topic};
@@ -10,6 +13,14 @@ use ottla_types::TopicId;
 use ottla_types::record::Node;
 use ottla_wire::{Numbers, Text};
 use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// How long an absent former leader is still listed for producers and consumers. librdkafka forgets a coordinator that
+/// it has not used for this long.
+pub(crate) const FORMER_LEADER_TIME: Duration = Duration::from_secs(15 * 60);
+/// The same, for requests that name no topic. Admin clients send those and then contact every broker, which fails for
+/// an absent one. Apache Kafka lists a crashed broker for about as long.
+pub(crate) const FORMER_LEADER_TIME_WITHOUT_TOPICS: Duration = Duration::from_secs(10);
 
 /// What the placement of a topic's partitions depends on.
 #[derive(Clone, Debug)]

@@ -29,9 +29,12 @@ pub(crate) enum Workaround {
     /// A replica forwards the administration of groups instead of answering NOT_COORDINATOR. librdkafka's admin client
     /// does not look for another coordinator after that error.
     ForwardGroupAdministration,
-    /// The connection is closed if no offsets follow AddOffsetsToTxn. librdkafka stops connecting to a broker that
-    /// Metadata omits, but waits for it as the group's coordinator until one of its other connections changes its
-    /// state.
+    /// Metadata keeps a leader that has left. librdkafka stops connecting to a broker that Metadata omits, but
+    /// continues to wait for it as the coordinator of `send_offsets_to_transaction`. Other clients must not see absent
+    /// brokers: Sarama and franz-go keep a coordinator for as long as Metadata names it.
+    ListFormerLeaders,
+    /// The connection is closed if no offsets follow AddOffsetsToTxn. That ends the same wait where the list does not
+    /// help, because librdkafka looks for its coordinator again when a connection changes its state.
     CloseIfOffsetsAreLate,
     /// A leader that has resigned resets the connection instead of completing the handshake. librdkafka would take it
     /// for a usable broker, and it retries a Metadata request only where it first sent it. A new consumer that has run
@@ -83,7 +86,7 @@ impl Workaround {
             | Workaround::ResetHandshakeWhenResigned
             | Workaround::RefuseRecordsBeforeStop => is(Librdkafka),
             // An unknown form of version is more likely a new release than an old one.
-            Workaround::CloseIfOffsetsAreLate => {
+            Workaround::ListFormerLeaders | Workaround::CloseIfOffsetsAreLate => {
                 is(Librdkafka) && version.is_none_or(|version| version >= (2, 10))
             }
             Workaround::HideLeaderEpochs => is_from(Librdkafka, (2, 4)) && !is_from(Librdkafka, (2, 8)),
@@ -120,11 +123,11 @@ mod tests {
     }
 
     #[test]
-    fn only_recent_librdkafka_waits_for_an_absent_coordinator() {
+    fn only_recent_librdkafka_needs_former_leaders() {
         let versions = ["2.9.0", "2.10.0", "devel"];
-        assert_eq!(among(Workaround::CloseIfOffsetsAreLate, "librdkafka", &versions), ["2.10.0", "devel"]);
+        assert_eq!(among(Workaround::ListFormerLeaders, "librdkafka", &versions), ["2.10.0", "devel"]);
         for name in [JAVA, "kgo", "sarama", "kafka-python"] {
-            assert!(among(Workaround::CloseIfOffsetsAreLate, name, &versions).is_empty(), "{name}");
+            assert!(among(Workaround::ListFormerLeaders, name, &versions).is_empty(), "{name}");
         }
     }
 

@@ -67,7 +67,7 @@ async fn c_15_c_25_a_takeover_repeats_no_produce_without_idempotence_and_keeps_i
 }
 
 #[tokio::test]
-async fn a_leader_that_has_left_is_not_in_metadata_and_is_described_as_fenced() {
+async fn only_librdkafka_sees_a_leader_that_has_left_also_through_a_replica_and_after_a_second_takeover() {
     let cluster = Cluster::new(&[]);
     let first = cluster.node().await;
     let mut second = cluster.node().await;
@@ -84,7 +84,7 @@ async fn a_leader_that_has_left_is_not_in_metadata_and_is_described_as_fenced() 
     let replica = cluster.node().await;
     for node in [&third, &replica] {
         for (name, version, expected) in [
-            ("librdkafka", "2.16.0", &[3, 4][..]),
+            ("librdkafka", "2.16.0", &[3, 4, 1, 2][..]),
             ("librdkafka", "2.6.1", &[3, 4]),
             ("sarama", "v1.62.0", &[3, 4]),
         ] {
@@ -123,35 +123,38 @@ async fn a_leader_that_has_left_is_not_in_metadata_and_is_described_as_fenced() 
 }
 
 #[tokio::test]
-async fn librdkafka_is_disconnected_if_no_offsets_follow_its_announcement() {
+async fn a_leader_that_has_restarted_lists_the_nodes_that_may_have_led_before_its_start() {
     let cluster = Cluster::new(&[]);
-    let leader = cluster.node().await;
-    let mut peers = Vec::new();
-    for library in ["apache-kafka-java", "librdkafka"] {
-        let mut peer = leader.connect().await;
+    let first = cluster.node().await;
+    let mut second = cluster.node().await;
+    let address = cluster.node().await.address;
+    create(&mut first.connect().await).await;
+    drop(first);
+    cluster.promote(&mut second).await;
+    second.wait_for_brokers(&[2]).await;
+    let mut third = cluster.node_at(Some(address)).await;
+    drop(second);
+    // It advertises this address as the leader too, and so keeps its id.
+    third.address = address;
+    cluster.promote(&mut third).await;
+
+    let topic = MetadataRequestTopic { name: Some(TOPIC.into()), ..Default::default() };
+    for (library, topics, is_listed) in [
+        ("librdkafka", vec![topic.clone()], true),
+        ("librdkafka", vec![], false),
+        ("sarama", vec![topic], false),
+    ] {
+        let mut peer = third.connect().await;
         let software = ApiVersionsRequest {
             client_software_name: library.into(),
             client_software_version: "2.16.0".into(),
             ..Default::default()
         };
         peer.call(&software, 3).await;
-        let init = InitProducerIdRequest {
-            transactional_id: Some(library.into()),
-            transaction_timeout_ms: 600_000,
-            ..Default::default()
-        };
-        let announcement = AddOffsetsToTxnRequest {
-            transactional_id: library.into(),
-            producer_id: peer.call(&init, 4).await.producer_id,
-            group_id: "group".into(),
-            ..Default::default()
-        };
-        assert_eq!(peer.call(&announcement, 3).await.error_code, 0);
-        peers.push(peer);
+        let metadata = peer.call(&MetadataRequest { topics: Some(topics), ..Default::default() }, 12).await;
+        let ids: Vec<_> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
+        assert_eq!((ids.contains(&1), metadata.controller_id), (is_listed, 3), "{library} sees {ids:?}");
     }
-    let closed = peers[1].receive::<AddOffsetsToTxnRequest>(3).await.unwrap_err();
-    assert_eq!(closed.kind(), std::io::ErrorKind::UnexpectedEof);
-    assert_eq!(peers[0].call(&ApiVersionsRequest::default(), 0).await.error_code, 0);
 }
 
 #[tokio::test]
@@ -262,4 +265,36 @@ async fn a_node_lists_the_size_of_a_partition_only_if_metadata_names_it_as_a_rep
             assert_eq!(listed, expected);
         }
     }
+}
+
+#[tokio::test]
+async fn librdkafka_is_disconnected_if_no_offsets_follow_its_announcement() {
+    let cluster = Cluster::new(&[]);
+    let leader = cluster.node().await;
+    let mut peers = Vec::new();
+    for library in ["apache-kafka-java", "librdkafka"] {
+        let mut peer = leader.connect().await;
+        let software = ApiVersionsRequest {
+            client_software_name: library.into(),
+            client_software_version: "2.16.0".into(),
+            ..Default::default()
+        };
+        peer.call(&software, 3).await;
+        let init = InitProducerIdRequest {
+            transactional_id: Some(library.into()),
+            transaction_timeout_ms: 600_000,
+            ..Default::default()
+        };
+        let announcement = AddOffsetsToTxnRequest {
+            transactional_id: library.into(),
+            producer_id: peer.call(&init, 4).await.producer_id,
+            group_id: "group".into(),
+            ..Default::default()
+        };
+        assert_eq!(peer.call(&announcement, 3).await.error_code, 0);
+        peers.push(peer);
+    }
+    let closed = peers[1].receive::<AddOffsetsToTxnRequest>(3).await.unwrap_err();
+    assert_eq!(closed.kind(), std::io::ErrorKind::UnexpectedEof);
+    assert_eq!(peers[0].call(&ApiVersionsRequest::default(), 0).await.error_code, 0);
 }

@@ -100,7 +100,7 @@ fn metadata(request: &dyn AnyRequest) -> Option<&MetadataRequest> {
 async fn catch_up(call: &Call, metadata: Option<&MetadataRequest>) -> Result<bool, HostError> {
     count_as_wait(call.ctx.host.settled()).await?;
     let Some(metadata) = metadata else { return Ok(true) };
-    Ok(!needs_leader(&call.ctx, metadata).await?)
+    Ok(!needs_leader(&call.ctx, &call.session, metadata).await?)
 }
 
 /// Queues the request for the leader before it returns, so that requests keep their order.

@@ -2,7 +2,8 @@
 
 use crate::context::Context;
 use crate::host::HostError;
-use crate::session::Session;
+use crate::peers::routing::FORMER_LEADER_TIME;
+use crate::session::{Session, Workaround};
 use ottla_core::Shard;
 use ottla_core::catalog::OFFSETS_TOPIC;
 use ottla_wire::messages::MetadataRequest;
@@ -18,8 +19,15 @@ pub(in crate::api) fn is_faster_on_leader(session: &Session, request: &MetadataR
 /// Call this after waiting for the read index.
 pub(in crate::api) async fn needs_leader(
     ctx: &Context,
+    session: &Session,
     request: &MetadataRequest,
 ) -> Result<bool, HostError> {
+    let cluster = ctx.host.cluster();
+    if session.needs(Workaround::ListFormerLeaders)
+        && !cluster.former_leaders.possibly_within(&cluster.placed_nodes(), FORMER_LEADER_TIME).is_empty()
+    {
+        return Ok(true);
+    }
     let is_allowed = request.allow_auto_topic_creation;
     let is_created = move |shard: &Shard, name: &str| {
         let may_create =
