@@ -141,7 +141,7 @@ impl Past {
         let shard = copy.shard();
         let stays = |row: &&LogRecord| match row {
             // The clients are fenced, which the seeds with recoveries check.
-            LogRecord::Transactions(_) | LogRecord::Groups(_) => false,
+            LogRecord::Transactions(_) | LogRecord::Groups(_) | LogRecord::Rewinds(_) => false,
             LogRecord::Registry(RegistryRecord::ContextRestored(_)) => false,
             LogRecord::Offsets(OffsetRecord::StagedRestored(_)) => aborts == 0,
             LogRecord::Partitions(_) => aborts == 0 && !has_objects,
