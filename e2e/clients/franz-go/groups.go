@@ -269,6 +269,10 @@ func staticMember(w *world) (string, error) {
 		return "", err
 	}
 	defer a.close()
+	// A must lead. A leader that returns computes its own plan, and rejoins if that differs from the old one.
+	if err := w.owns(a, []int32{0, 1, 2, 3}); err != nil {
+		return "", err
+	}
 	b, err := w.join(topic, w.run+"-b")
 	if err != nil {
 		return "", err
