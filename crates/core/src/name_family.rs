@@ -1,15 +1,13 @@
 //! Recognizes names that one application generates, such as `billing-3-1207` or `reader-` with a UUID.
 //!
 //! The protocol says neither which application owns a group or a transactional id, nor that it has finished with it. So
-//! the names decide who has to give way when memory is short, and which producers process a group's input.
+//! the names decide who has to give way when memory is short.
 
+use ottla_types::generated_name::{is_fixed, words_of};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Bound;
 
-/// A word of this length counts as generated, even if it has no digit.
-const GENERATED_WORD_LEN: usize = 20;
-const TEMPLATE_WORDS: usize = 16;
 /// A name is one of many if its family has this many others.
 const MANY: usize = 32;
 /// The number of names on each side that are compared with a name.
@@ -26,19 +24,8 @@ pub(crate) fn key(value: impl Hash) -> Key {
 
 /// The names of a family have the same words before the first generated one, and the same number of words.
 pub(crate) fn family_of(name: &str) -> Key {
-    let words = name.split(|letter: char| !letter.is_alphanumeric());
+    let words = words_of(name);
     key((words.clone().take_while(|word| is_fixed(word)).collect::<Vec<_>>(), words.count()))
-}
-
-/// The first words of a name, with `#` in place of each generated one. Unlike a key, it is stored, so it must not
-/// change.
-pub(crate) fn template_of(name: &str) -> String {
-    let words = name.split(|letter: char| !letter.is_alphanumeric()).take(TEMPLATE_WORDS);
-    Vec::from_iter(words.map(|word| if is_fixed(word) { word } else { "#" })).join("-")
-}
-
-fn is_fixed(word: &str) -> bool {
-    word.len() < GENERATED_WORD_LEN && !word.bytes().any(|byte| byte.is_ascii_digit())
 }
 
 /// Whether the table has many names of the same family. They begin alike, so they are close to `name`.
@@ -63,11 +50,5 @@ mod tests {
         assert_ne!(family_of("billing-0-7"), family_of("shipping-0-7"));
         assert_ne!(family_of(&format!("shop-{UUID}")), family_of("shop-1"));
         assert_ne!(family_of(UUID), family_of("shop1"));
-    }
-
-    #[test]
-    fn t_310_a_template_keeps_the_words_that_are_not_generated() {
-        assert_eq!(template_of(&format!("shop.eu-{UUID}-producer_12")), "shop-eu-#-#-#-#-#-producer-#");
-        assert_eq!(template_of(&"a-".repeat(10_000)).len(), 2 * TEMPLATE_WORDS - 1);
     }
 }

@@ -19,21 +19,24 @@ use crate::catalog::Catalog;
 use crate::effect::{Effects, Ticket};
 use crate::groups::{CommitFencing, Groups, MemberRef};
 use crate::memory::Growth;
-use crate::name_family::{self, Key, template_of};
+use crate::name_family::{self, Key};
 use crate::reach::Reach;
 use crate::refusal::{Facts, Rejection};
 use crate::transactions::Transactions;
 use bar::Bar;
 use links::Links;
+use ottla_types::generated_name::template_of;
 use ottla_types::record::{
     GroupRecord, LogRecord, ProducersFenced, ProducersLinked, RewindChanged, RewindRecord, SnapshotUnit,
 };
 use ottla_types::{Millis, ProducerId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How often a leader removes the members of one group. Failures that come in a row count once, because the members
-/// take seconds to rejoin. So only a client that invents producers reaches this limit.
-const MAX_EVICTIONS: u32 = 100;
+/// How often a leader removes the members of one group in quick succession. Failures that come in a row count once,
+/// because the members take seconds to rejoin. So only a client that invents producers reaches this limit.
+const MAX_EVICTIONS: i64 = 100;
+/// One eviction is forgotten in this time, because a rarely used producer learns of a recovery much later than others.
+const EVICTION_MEMORY: Millis = Millis(600_000);
 /// With more failed producers than this, some may rewind their groups a second time.
 const MAX_FAILED_PRODUCERS: usize = 1 << 16;
 const CHECK_INTERVAL: Millis = Millis(100);
@@ -91,8 +94,8 @@ pub struct Rewinds {
     bars: BTreeMap<String, Bar>,
     /// The producers whose groups this leader has rewound, each with the key of its transactional id. Volatile.
     failed: BTreeSet<(Key, ProducerId)>,
-    /// How often this leader has removed the members of each group. Volatile.
-    evictions: BTreeMap<String, u32>,
+    /// When this leader will have forgotten all its evictions of each group. Volatile.
+    evictions: BTreeMap<String, Millis>,
     /// Volatile.
     next_check: Millis,
 }
@@ -182,12 +185,14 @@ impl Rewinds {
     /// Returns false if the group has been rewound too often.
     fn rewind(&mut self, now: Millis, group_id: &str, others: &mut Others<'_>, out: &mut Effects) -> bool {
         let members = others.groups.member_count(group_id);
-        let evictions = self.evictions.entry(group_id.to_owned()).or_default();
-        if *evictions >= MAX_EVICTIONS {
+        let forgotten_at = self.evictions.entry(group_id.to_owned()).or_insert(now);
+        if forgotten_at.since(now).0 > (MAX_EVICTIONS - 1) * EVICTION_MEMORY.0 {
             return false;
         }
         let awaited = self.bars.get(group_id).map(|bar| bar.awaited_members);
-        *evictions += u32::from(members > 0 || awaited.is_none());
+        if members > 0 || awaited.is_none() {
+            *forgotten_at = now.max(*forgotten_at).after(EVICTION_MEMORY);
+        }
         others.groups.evict(now, others.wall, group_id, others.catalog, out);
         let awaited_members = awaited.max(Some(members));
         if others.may_record && awaited_members != awaited {

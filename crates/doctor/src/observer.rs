@@ -146,7 +146,11 @@ impl Observer {
         for &(partition, offset) in &offsets {
             self.judge_refused_inputs(
                 partition,
-                ConsumerMove::OffsetSent { group: membership.group, offset },
+                ConsumerMove::OffsetSent {
+                    transactional_id: request.transactional_id,
+                    group: membership.group,
+                    offset,
+                },
             );
         }
         with_producer(&mut self.producers, request, |producer| {

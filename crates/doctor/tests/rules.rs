@@ -446,6 +446,19 @@ fn a_refusal_that_has_rewound_a_group_is_a_warning_until_the_group_gets_offsets(
 }
 
 #[test]
+fn the_offsets_of_another_application_do_not_show_that_a_refused_producer_works_again() {
+    let mut run = Run::new();
+    run.observer.lost_steps(&request(run.now, "stuck-1", run.producer), &["group".to_owned()]);
+    let mut severity_after_offsets_of = |transactional_id: &str| {
+        run.id = transactional_id.into();
+        run.send(11);
+        run.list().iter().find(|one| one.code == Code::RefusedCommit).unwrap().severity
+    };
+    assert_eq!(severity_after_offsets_of("neighbour-1"), Severity::Warning);
+    assert_eq!(severity_after_offsets_of("stuck-2"), Severity::Note);
+}
+
+#[test]
 fn a_refused_commit_is_a_warning_unless_the_consumer_is_seen_to_rewind() {
     let fetch = |run: &mut Run| run.observer.fetched(run.now, sender().address.ip(), INPUT, 5);
     let look_up =

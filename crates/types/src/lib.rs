@@ -5,6 +5,7 @@
 pub mod acl;
 mod batch;
 mod debug_check;
+pub mod generated_name;
 mod ids;
 pub mod library;
 mod murmur;

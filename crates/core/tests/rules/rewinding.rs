@@ -142,6 +142,12 @@ fn t_311_no_producer_keeps_a_group_rebalancing() {
         is_evicted
     });
     assert_eq!(evictions.count(), 99);
+
+    world.pass(600_000);
+    world.join("b");
+    assert_eq!(world.rewind(ID, ProducerId(2000)).unwrap(), ["g"], "a later failure is not held against it");
+    world.join("b");
+    assert!(world.rewind(ID, ProducerId(2001)).unwrap().is_empty());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Follows a transaction that the broker has failed after a crash or a recovery, until its input is processed again.
 //!
 //! The refusal is a warning at once, because an application that exits or hangs gives no further sign. If the broker
-//! has rewound the producer's groups, it becomes a note when one of them gets offsets again. Otherwise, for each input
+//! has rewound the producer's groups, it becomes a note when one of them gets offsets from the same family of ids. Otherwise, for each input
 //! partition of the id's refused transactions, a consumer must have looked up the committed offset, or a transaction
 //! must have sent the same offset again. A Fetch is no evidence, because it does not name its group.
 
@@ -10,6 +10,7 @@ use crate::event::{Ending, InputPosition, Partition, TransactionalRequest};
 use crate::producer::Producer;
 use crate::symptom::{Evidence, Symptom};
 use crate::table::Table;
+use ottla_types::generated_name::template_of;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -23,9 +24,11 @@ const MAX_REFUSALS_PER_PARTITION: usize = 16;
 #[derive(Debug)]
 pub(super) struct RefusedInputs {
     by_partition: Table<Partition, Vec<RefusedInput>>,
-    /// The transactional ids for which each group was rewound.
-    by_group: Table<Arc<str>, Vec<Arc<str>>>,
+    by_group: Table<Arc<str>, Vec<RewoundFor>>,
 }
+
+/// The template and the name of a transactional id for which a group was rewound.
+type RewoundFor = (String, Arc<str>);
 
 #[derive(Debug)]
 struct RefusedInput {
@@ -41,7 +44,7 @@ struct RefusedInput {
 #[derive(Clone, Copy)]
 pub(super) enum ConsumerMove<'a> {
     PositionLookup { host: IpAddr, group: &'a str },
-    OffsetSent { group: &'a str, offset: i64 },
+    OffsetSent { transactional_id: &'a str, group: &'a str, offset: i64 },
 }
 
 impl Default for RefusedInputs {
@@ -57,7 +60,7 @@ impl RefusedInput {
             ConsumerMove::PositionLookup { host, group } => {
                 (host == self.host && *group == *self.group).then_some(true)
             }
-            ConsumerMove::OffsetSent { group, offset } => {
+            ConsumerMove::OffsetSent { group, offset, .. } => {
                 (*group == *self.group).then_some(offset <= self.end)
             }
         }
@@ -88,7 +91,10 @@ impl Observer {
                     None => self.refused_inputs.by_group.insert_absent(group.as_str().into(), Vec::new()),
                 };
                 if ids.len() < MAX_REFUSALS_PER_GROUP {
-                    ids.push(Arc::clone(&producer.transactional_id));
+                    ids.push((
+                        template_of(&producer.transactional_id),
+                        Arc::clone(&producer.transactional_id),
+                    ));
                 }
             }
             // If the input is unknown, no rewind can be seen.
@@ -111,10 +117,14 @@ impl Observer {
 
     pub(super) fn judge_refused_inputs(&mut self, partition: Partition, consumer_move: ConsumerMove<'_>) {
         let mut rewound_ids = Vec::new();
-        if let ConsumerMove::OffsetSent { group, .. } = consumer_move
-            && let Some(ids) = self.refused_inputs.by_group.get_mut(group)
+        if let ConsumerMove::OffsetSent { group, transactional_id, .. } = consumer_move
+            && let Some(refused) = self.refused_inputs.by_group.get_mut(group)
+            && !refused.is_empty()
         {
-            rewound_ids = std::mem::take(ids);
+            // If the producer's group was unknown, those of its neighbours were rewound too.
+            let sender = template_of(transactional_id);
+            let related = refused.extract_if(.., |(family, _)| *family == sender);
+            rewound_ids.extend(related.map(|(_, id)| id));
         }
         if let Some(refusals) = self.refused_inputs.by_partition.get_mut(&partition) {
             refusals.retain(|refused| {
