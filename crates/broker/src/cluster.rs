@@ -254,6 +254,7 @@ impl Entrant {
                 never = reports::report_to_leader(&monitor, &route.nodes) => never,
                 never = reports::accept_reports(Arc::clone(&monitor), socket) => never,
                 never = notices::post_while_cut_off(&monitor) => never,
+                never = witness::assist_recalls(&monitor) => never,
             };
             match never {}
         });

@@ -101,7 +101,13 @@ pub(crate) const WITNESS_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) const SLOW_CONFIRMATION: Duration = Duration::from_millis(25);
 /// For this long, a replica that was dismissed as slow does not displace another witness, whatever its zone.
 pub(crate) const SLOW_WITNESS_PENALTY: Duration = Duration::from_secs(600);
+/// How long a new leader has to recall the witness before the replicas do it too.
+pub(crate) const DETOUR_DELAY: Duration = Duration::from_secs(1);
+/// How often the replicas check that, and how often the leader then looks for their result.
+pub(crate) const DETOUR_INTERVAL: Duration = Duration::from_millis(250);
 ascending!(SLOW_CONFIRMATION, WITNESS_TIMEOUT);
+// A replica gets two attempts before the leader gives the witness up.
+ascending!(DETOUR_DELAY.saturating_add(DETOUR_INTERVAL).saturating_mul(3), PEER_TIMEOUT);
 // The leader must respond before the replica gives it up.
 ascending!(WITNESS_PROBE_INTERVAL, CANDIDATE_WAIT, PEER_TIMEOUT);
 

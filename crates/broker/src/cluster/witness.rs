@@ -8,10 +8,12 @@
 //! docs/internals/early-acks.md explains why this is safe.
 
 mod appointment;
+mod detour;
 mod messages;
 mod recall;
 
 pub(super) use appointment::WitnessPost;
+pub(super) use detour::assist_recalls;
 pub use recall::serve_recalls;
 pub(super) use recall::{recover_records, respond_to_recall};
 

@@ -14,18 +14,16 @@ impl RecallResponder {
         memory: WitnessMemory,
         socket: &TcpListener,
     ) -> io::Result<RecallResponder> {
-        let socket = socket.try_clone()?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("ottla-net")
             .enable_all()
             .build()?;
-        runtime.spawn(async move {
-            if let Ok(socket) = tokio::net::TcpListener::from_std(socket) {
-                match serve_recalls(&key, &memory, &mut PeerListener::from(socket)).await {}
-            }
-        });
-        Ok(RecallResponder(Some(runtime)))
+        let (handle, responder) = (runtime.handle().clone(), RecallResponder(Some(runtime)));
+        let _entered = handle.enter();
+        let mut listener = PeerListener::from(tokio::net::TcpListener::from_std(socket.try_clone()?)?);
+        handle.spawn(async move { match serve_recalls(&key, &memory, &mut listener).await {} });
+        Ok(responder)
     }
 }
 

@@ -228,6 +228,36 @@ async fn t_308_a_witness_is_recalled_while_it_has_no_role() {
 }
 
 #[tokio::test]
+async fn t_308_a_leader_that_cannot_reach_the_witness_gets_its_records_through_the_bucket() {
+    let mut cluster = Cluster::new(&[PATTERN]);
+    let leader = cluster.node().await;
+    let black_hole = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    cluster.internal_port = Some(black_hole.local_addr().unwrap().port());
+    let witness = cluster.node().await;
+    await_witness(&leader, Some(2)).await;
+    cluster.internal_port = None;
+    let mut successor = cluster.node().await;
+    let mut producer = Producer::start(&leader).await;
+    leader.gate.close();
+    producer.produce(1).await;
+    witness.gate.close();
+    let follow_again = async {
+        let _recall = black_hole.accept().await.unwrap();
+        witness.gate.open();
+        std::future::pending().await
+    };
+    tokio::select! {
+        () = cluster.promote(&mut successor) => {}
+        () = follow_again => {}
+    }
+    producer.peer = connect_as_java(&successor).await;
+    assert_eq!(producer.end(true).await, ErrorCode::NONE);
+    assert_eq!(producer.visible().await, [0, 1]);
+    let bucket = cluster.bucket.connect(|_| ()).client().bucket;
+    eventually(async || bucket.list("notice/", "").unwrap().is_empty()).await;
+}
+
+#[tokio::test]
 async fn t_306_steps_wait_without_a_witness_until_another_replica_is_appointed() {
     let cluster = Cluster::new(&[PATTERN]);
     let (leader, mut witness) = leader_and_witness(&cluster).await;

@@ -38,6 +38,8 @@ pub(crate) struct Cluster {
     pub(crate) snapshots: Snapshots,
     /// Replaces `ottla.cluster.level.max`, also by a level that only an older version accepts.
     pub(crate) max_level: Option<i16>,
+    /// New nodes advertise this instead of their internal port.
+    pub(crate) internal_port: Option<u16>,
 }
 
 /// Holds back the requests of one node to the bucket.
@@ -115,6 +117,7 @@ impl Cluster {
             recent_bytes: 0,
             snapshots: Snapshots::every(1 << 20),
             max_level: None,
+            internal_port: None,
         }
     }
 
@@ -194,7 +197,7 @@ impl Cluster {
             listeners: vec![served.clone()],
             internal: AdvertisedAddress {
                 host: "127.0.0.1".to_owned(),
-                port: internal.local_addr().unwrap().port(),
+                port: self.internal_port.unwrap_or(internal.local_addr().unwrap().port()),
             },
             settings,
             health: node.health.clone(),

@@ -1,5 +1,6 @@
 //! A new leader fetches the records that only the witness of its predecessor holds (T-308).
 
+use super::detour;
 use super::messages::{self, RecallRequest, RecallResponse};
 use crate::cluster::monitor::Monitor;
 use crate::cluster::witness_memory::WitnessMemory;
@@ -37,17 +38,29 @@ pub(in crate::cluster) async fn recover_records(monitor: &Monitor) -> Result<(),
 }
 
 async fn recall(monitor: &Monitor, witness: &Witness) -> io::Result<Vec<LogRecord>> {
-    let entries = match monitor.witness.recall(witness.term, witness.records) {
-        None if witness.address != monitor.address => ask_until_deadline(monitor, witness).await?,
-        own => own,
+    let entries = tokio::select! {
+        biased;
+        entries = ask(monitor, witness, Instant::now() + PEER_TIMEOUT) => entries?,
+        entries = detour::await_records(monitor, witness) => entries,
     };
-    let entries = entries.ok_or_else(|| io::Error::other("it has restarted"))?;
     entries.iter().map(messages::decode).collect()
 }
 
+/// Recalls the witness, which may be this process.
+pub(super) async fn ask(monitor: &Monitor, witness: &Witness, deadline: Instant) -> io::Result<Vec<Bytes>> {
+    let entries = match monitor.witness.recall(witness.term, witness.records) {
+        None if witness.address != monitor.address => ask_until(monitor, witness, deadline).await?,
+        own => own,
+    };
+    entries.ok_or_else(|| io::Error::other("it has restarted"))
+}
+
 /// The witness may be changing its role, so a failed connection is tried again. Clients wait meanwhile.
-async fn ask_until_deadline(monitor: &Monitor, witness: &Witness) -> io::Result<Option<Vec<Bytes>>> {
-    let deadline = Instant::now() + PEER_TIMEOUT;
+async fn ask_until(
+    monitor: &Monitor,
+    witness: &Witness,
+    deadline: Instant,
+) -> io::Result<Option<Vec<Bytes>>> {
     let request = RecallRequest { term: witness.term, first: witness.records };
     loop {
         let ask = async {
