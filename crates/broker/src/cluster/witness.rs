@@ -11,11 +11,13 @@ mod appointment;
 mod detour;
 mod messages;
 mod recall;
+mod takeover;
 
 pub(super) use appointment::WitnessPost;
 pub(super) use detour::assist_recalls;
+pub(super) use recall::respond_to_recall;
 pub use recall::serve_recalls;
-pub(super) use recall::{recover_records, respond_to_recall};
+pub(super) use takeover::recover_records;
 
 use super::monitor::Monitor;
 use super::witness_memory::EncodedShipment;

@@ -1,50 +1,17 @@
-//! A new leader fetches the records that only the witness of its predecessor holds (T-308).
+//! Both sides of a recall, which ends the term of a witness and returns its records (T-308).
 
-use super::detour;
-use super::messages::{self, RecallRequest, RecallResponse};
+use super::messages::{RecallRequest, RecallResponse};
 use crate::cluster::monitor::Monitor;
 use crate::cluster::witness_memory::WitnessMemory;
-use crate::host::HostError;
 use crate::peers::forwarding::RECONNECT_PAUSE;
 use crate::peers::network::{ClusterKey, PeerListener, PeerStream};
 use crate::peers::requests::{self, PeerRequest};
 use crate::peers::service::{PrivateService, Service};
-use crate::timing::PEER_TIMEOUT;
 use bytes::Bytes;
-use ottla_types::record::{LogRecord, Witness};
+use ottla_types::record::Witness;
 use std::convert::Infallible;
 use std::io;
 use tokio::time::{Instant, sleep, timeout_at};
-
-/// Passes those records to the host, or tells it that they are lost. Call this before any command.
-pub(in crate::cluster) async fn recover_records(monitor: &Monitor) -> Result<(), HostError> {
-    let host = &monitor.host;
-    let witness = host.peek(|shard, _, _| shard.transactions().witness_to_recall().cloned()).await?;
-    let Some(witness) = witness else { return Ok(()) };
-    let records = recall(monitor, &witness).await;
-    match &records {
-        Ok(records) => {
-            tracing::info!(
-                witness = witness.node_id,
-                records = records.len(),
-                "recovered the steps that the witness holds"
-            );
-        }
-        Err(error) => {
-            tracing::warn!(witness = witness.node_id, %error, "the witness is lost too, so some commits will be refused");
-        }
-    }
-    host.append_recalled(records.ok())
-}
-
-async fn recall(monitor: &Monitor, witness: &Witness) -> io::Result<Vec<LogRecord>> {
-    let entries = tokio::select! {
-        biased;
-        entries = ask(monitor, witness, Instant::now() + PEER_TIMEOUT) => entries?,
-        entries = detour::await_records(monitor, witness) => entries,
-    };
-    entries.iter().map(messages::decode).collect()
-}
 
 /// Recalls the witness, which may be this process.
 pub(super) async fn ask(monitor: &Monitor, witness: &Witness, deadline: Instant) -> io::Result<Vec<Bytes>> {
