@@ -7,8 +7,11 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
+import formats
 import guide
 import lost_slots
+import neighbours
+import positions
 import refused_rows
 import storage
 import streaming
@@ -49,4 +52,4 @@ def main(modules):
 
 
 if __name__ == "__main__":
-    main([guide, streaming, lost_slots, refused_rows, wrong_setup, storage])
+    main([guide, streaming, lost_slots, refused_rows, wrong_setup, storage, neighbours, positions, formats])

@@ -64,6 +64,7 @@ def without_delete(world):
 def application_deletes_its_rows(world):
     world.settings["message.max.bytes"] = 4 << 20
     world.begin()
+    world.db.sql("DROP TRIGGER ottla_guard ON outbox")
     large = "SELECT string_agg(md5(n::text), '') FROM generate_series(1, 65536) n"
     world.db.sql(f"{INSERT} VALUES ('order', 'k', to_jsonb(({large}))); UPDATE outbox SET type = 'x'; DELETE FROM outbox")
     world.expect([world.db.value(large)])

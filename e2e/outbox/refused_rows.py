@@ -1,5 +1,6 @@
 """A refused row blocks its whole transaction, and nothing before it."""
 
+import random
 import time
 
 from processes import memory_mib, wait_until
@@ -39,9 +40,10 @@ def rows_that_must_be_skipped(world):
 
 
 def causes_that_can_be_fixed(world):
+    noise = random.Random(1).randbytes(2000).hex()
     world.settings["auto.create.topics.enable"] = "false"
     world.begin()
-    world.db.sql(f"{INSERT} VALUES ('order', NULL, to_jsonb(repeat('x', 2000)))")
+    world.db.sql(f"{INSERT} VALUES ('order', NULL, to_jsonb(%s::text))", [noise])
     world.await_state("blocked", "auto.create.topics.enable")
     assert world.nodes[0].metric('ottla_outbox_state{outbox="shop",state="blocked"}') == 1
     steps = [
@@ -55,20 +57,28 @@ def causes_that_can_be_fixed(world):
         world.ottla("topic", "alter", TOPIC, f"-c{key}={right}")
     # These need several batches in one partition.
     world.db.sql(rows(1, 1000))
-    world.expect(["x" * 2000, *range(1, 1001)])
+    world.expect([noise, *range(1, 1001)])
     assert "outbox-stopped" not in world.findings()
 
 
 def acls(world):
     world.settings = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+    world.settings["ottla.http.anonymous.read"] = "true"
     world.create_schema()
     world.start(state=None)
     world.db.sql(f"{rows(1, 1)}; SELECT ottla.advance_offset('g', '{TOPIC}', 0, 0)")
-    for operation, kind, name in [("write", "topic", TOPIC), ("create", "topic", TOPIC), ("read", "group", "g"), ("read", "topic", TOPIC)]:
-        reason = f"user:outbox-shop lacks the {operation} permission on the {kind}"
+    for operation in ["write", "create"]:
+        reason = f"user:outbox-shop lacks the {operation} permission on the topic"
         wait_until(lambda reason=reason: reason in world.ottla("outbox", "describe").lower(), reason)
-        world.ottla("acl", "add", "--principal=User:outbox-shop", f"--operation={operation}", f"--{kind}={name}")
+        world.ottla("acl", "add", "--principal=User:outbox-shop", f"--operation={operation}", f"--topic={TOPIC}")
     world.expect([1])
+    for offset, (kind, name) in enumerate([("group", "g"), ("topic", TOPIC)]):
+        assert f"lacks the read permission on the {kind}" in world.await_finding("outbox-ignored-change").lower()
+        assert world.committed("g", TOPIC) < 0
+        world.ottla("acl", "add", "--principal=User:outbox-shop", "--operation=read", f"--{kind}={name}")
+        world.db.sql(f"SELECT ottla.advance_offset('g', '{TOPIC}', 0, {offset + 1}); {rows(offset + 2, offset + 2)}")
+        world.expect(range(1, offset + 3))
+    assert world.committed("g", TOPIC) == 2
     world.ottla("acl", "add", "--principal=User:ANONYMOUS", "--operation=describe", "--cluster")
     world.kill()
     del world.settings["super.users"]
@@ -112,3 +122,13 @@ def refused_in_a_recovery(world):
     assert "cannot skip" in world.ottla("outbox", "skip", "shop", fails=True)
     world.db.sql("UPDATE outbox SET aggregatetype = 'order'")
     world.expect([1, 2, 3])
+
+
+def size_counts_after_compression(world):
+    world.begin()
+    for codec in ["zstd", "producer", "uncompressed"]:
+        world.ottla("topic", "create", f"outbox.event.{codec}", f"-ccompression.type={codec}")
+        world.db.sql(f"{INSERT} VALUES ('{codec}', 'k', '1'), ('{codec}', 'k', to_jsonb(repeat('x', 1500000))), ('{codec}', 'k', '2')")
+    for codec in ["zstd", "producer"]:
+        world.expect([1, "x" * 1_500_000, 2], f"outbox.event.{codec}")
+    world.await_state("blocked", "max.message.bytes")

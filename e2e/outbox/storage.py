@@ -88,8 +88,7 @@ def lost_wal(world):
 def lost_directory_with_an_archive(world):
     """The state also survives `restore` and `import folder`."""
     data = world.folder / "data"
-    world.use_bucket()
-    world.storage = [f"--data={data}", "--bucket=s3://events/shop", "--archive"]
+    world.use_archive()
     publish_without_the_bucket(world, 1)
     shutil.rmtree(data)
     world.offline("restore", "s3://events/shop", data, "--promote")

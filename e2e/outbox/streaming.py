@@ -191,7 +191,5 @@ def input_offsets(world):
     world.start()
     assert world.committed("billing", TOPIC) == 7
     assert "does not exist" in world.await_finding("outbox-ignored-change")
-    world.ottla("topic", "delete", TOPIC)
-    world.ottla("topic", "create", TOPIC)
-    assert advance(1) == 7
-    assert "ends at 0" in world.await_finding("offset-beyond-end")
+    advance(100)
+    assert "ended at 10" in world.await_finding("outbox-input-withheld")

@@ -1,4 +1,4 @@
-"""Runs a command with OUTBOX_URL set to a database that has the outbox `shop` with three rows."""
+"""Runs a command with OUTBOX_URL set to a database that has the outbox `shop` with three rows and a position."""
 
 import os
 import subprocess
@@ -10,6 +10,7 @@ from world import World, rows
 with World("with-database") as world, world.db.connect() as holder:
     world.create_schema()
     world.db.sql(rows(1, 3))
+    world.db.sql("SELECT ottla.advance_offset('projection', 'staged', 0, 1)")
     # The rows can be read but not deleted, so their ids stay in the broker's state.
     holder.execute("LOCK outbox IN SHARE MODE")
     passwords = world.folder / "pgpass"

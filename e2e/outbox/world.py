@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import shutil
 import subprocess
 import urllib.request
 
@@ -26,12 +27,14 @@ class Node:
         self.world = world
         self.port = free_port()
         self.http_port = free_port()
+        self.registry_port = free_port()
         self.process = None
 
     def start(self):
         world = self.world
         settings = world.settings | {f"ottla.outbox.shop.{key}": value for key, value in world.outbox.items()}
-        flags = [f"--listen=127.0.0.1:{self.port}", f"--http=127.0.0.1:{self.http_port}", "--registry=off", *world.storage]
+        flags = [f"--listen=127.0.0.1:{self.port}", f"--http=127.0.0.1:{self.http_port}", *world.storage]
+        flags.append(f"--registry=127.0.0.1:{self.registry_port}")
         flags += [f"--set={key}={value}" for key, value in settings.items()]
         self.process = world.spawn(f"broker-{self.port}", [OTTLA, "serve", *flags], env=world.environment, cwd=world.folder)
 
@@ -73,6 +76,15 @@ class World(Scope):
             self.environment["PGPASSWORD"] = PASSWORD
             self.storage.append(f"--wal={wal.url('postgres')}")
         self.nodes = [Node(self) for _ in range(nodes)]
+
+    def use_archive(self):
+        self.use_bucket()
+        self.storage = [f"--data={self.folder}/data", "--bucket=s3://events/shop", "--archive"]
+
+    def lose_directory(self):
+        self.kill()
+        shutil.rmtree(self.folder / "data")
+        self.offline("restore", "s3://events/shop", self.folder / "data", "--resume")
 
     def create_schema(self):
         self.db.sql(self.ottla("outbox", "sql", "shop", *(f"--set=ottla.outbox.shop.{key}={value}" for key, value in self.outbox.items())))

@@ -2,7 +2,7 @@
 
     python3 billing.py BOOTSTRAP_SERVERS DATABASE_URL
 
-It needs no Kafka producer and no rebalance listener. docs/guide/outbox.md has the setup.
+It needs no Kafka producer. docs/guide/outbox.md has the setup.
 """
 
 import json
@@ -10,7 +10,7 @@ import sys
 from collections import defaultdict
 
 import psycopg
-from confluent_kafka import Consumer, Message
+from confluent_kafka import Consumer, Message, TopicPartition
 from psycopg.types.json import Jsonb
 
 GROUP = "billing"
@@ -31,9 +31,11 @@ def bill(database: psycopg.Connection, order: Message) -> None:
     )
 
 
-def apply(database: psycopg.Connection, partition: int, orders: dict[int, Message]) -> None:
+def apply(database: psycopg.Connection, partition: int, continued_from: int, orders: dict[int, Message]) -> None:
     with database.transaction():
-        [(first_new,)] = database.execute("SELECT ottla.advance_offset(%s, %s, %s, %s)", [GROUP, TOPIC, partition, max(orders) + 1])
+        # This fails if the database has not applied everything before `continued_from`.
+        arguments = [GROUP, TOPIC, partition, max(orders) + 1, continued_from]
+        [(first_new,)] = database.execute("SELECT ottla.advance_offset(%s, %s, %s, %s, %s)", arguments)
         for offset in sorted(orders):
             if offset >= first_new:
                 bill(database, orders[offset])
@@ -50,7 +52,8 @@ def main(bootstrap: str, url: str) -> None:
             "enable.auto.commit": False,
         }
     )
-    consumer.subscribe([TOPIC])
+    positions: dict[int, int] = {}
+    consumer.subscribe([TOPIC], on_assign=lambda _consumer, _partitions: positions.clear())
     # After a rollback, a consumer must not continue past the lost batch. This one exits, so a restart reads it again.
     with psycopg.connect(url, autocommit=True) as database:
         database.execute("CREATE TABLE IF NOT EXISTS balances (customer text PRIMARY KEY, due bigint NOT NULL)")
@@ -63,7 +66,10 @@ def main(bootstrap: str, url: str) -> None:
                 else:
                     batches[partition][offset] = message
             for partition, orders in batches.items():
-                apply(database, partition, orders)
+                if partition not in positions:
+                    positions[partition] = consumer.committed([TopicPartition(TOPIC, partition)])[0].offset
+                apply(database, partition, positions[partition], orders)
+                positions[partition] = max(orders) + 1
 
 
 if __name__ == "__main__":

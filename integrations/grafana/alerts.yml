@@ -207,7 +207,7 @@ groups:
         annotations:
           summary: "A listener certificate expires within two weeks."
       - alert: OttlaOutboxStopped
-        expr: sum by (job, namespace, service, outbox) (ottla_outbox_state{state=~"starting|waiting|blocked|stopped|unconfigured"}) > 0
+        expr: sum by (job, namespace, service, outbox) (ottla_outbox_state{state=~"starting|waiting|blocked|stopped|unconfigured|paused"}) > 0
         for: 3m
         labels: { severity: critical }
         annotations:

@@ -18,6 +18,7 @@ pub use status::Memory;
 pub(crate) use topic_ids::{random_topic_id, to_topic_id, to_uuid};
 
 use crate::fetch::fetch_session::FetchSessions;
+use crate::fetch::linked_inputs::LinkedInputs;
 use crate::fetch::reading::{Pacing, RecordReader};
 use crate::fetch::share_session::ShareSessions;
 use crate::host::{Host, HostError, stored};
@@ -69,6 +70,7 @@ pub struct Context {
     pub(crate) work: Work,
     pub(crate) registry: Arc<RegistryResources>,
     pub(crate) relays: Relays,
+    pub(crate) linked_inputs: Arc<LinkedInputs>,
     pub(crate) outbox_database: Option<Arc<dyn Database>>,
     pub(crate) limits: Limits,
     pub(crate) node_id: i32,
@@ -157,6 +159,7 @@ impl Context {
             work: Work::new(&limits, (!reader.is_driven()).then(|| host.threads().io)),
             registry: Arc::new(RegistryResources::new(settings.memory.limit)),
             relays: Relays::default(),
+            linked_inputs: Arc::default(),
             outbox_database,
             deleted_topics: DeletedTopics::default(),
             open_connections: OpenConnections::default(),

@@ -17,6 +17,7 @@ mod limits;
 mod net;
 mod observe;
 pub mod outbox_database;
+mod outbox_positions;
 mod peers;
 mod quota;
 pub mod registry;

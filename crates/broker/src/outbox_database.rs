@@ -1,7 +1,7 @@
 //! What the relay of an outbox needs from its database. The node implements it for PostgreSQL, and the simulator with
 //! a model.
 
-use ottla_outbox::{Event, OutboxConfig, Row, ServerHistory, SlotReport, Snapshot, Table};
+use ottla_outbox::{Event, InputOffset, OutboxConfig, Row, ServerHistory, SlotReport, Snapshot, Table};
 use ottla_types::record::Lsn;
 use std::fmt::Debug;
 use std::pin::Pin;
@@ -42,6 +42,25 @@ pub struct Connections {
     pub control: Box<dyn Queries>,
     /// For deletions and heartbeats, which may wait for locks and standbys.
     pub cleanup: Box<dyn Queries>,
+    /// The standbys and former primaries.
+    pub other_servers: Box<dyn OtherServers>,
+}
+
+/// The servers in an outbox's URL that it is not connected to.
+pub trait OtherServers: Send + Sync {
+    /// Connects to each, and describes those that respond.
+    fn survey(&self) -> Call<'_, Vec<OtherServer>>;
+}
+
+/// What a survey has found on one server.
+#[derive(Clone, Debug)]
+pub struct OtherServer {
+    /// Its address.
+    pub name: String,
+    /// Whether it takes writes on a later timeline than the relay's server.
+    pub is_later_primary: bool,
+    /// The WAL that it keeps for a slot which has not moved since it ceased to be the primary.
+    pub stale_slot_bytes: Option<u64>,
 }
 
 /// An ordinary connection.
@@ -55,6 +74,9 @@ pub trait Queries: Send {
     /// Drops the slot, if it exists.
     fn drop_slot(&mut self) -> Call<'_, ()>;
 
+    /// Moves the slot, which must not be in use.
+    fn advance_slot(&mut self, to: Lsn) -> Call<'_, ()>;
+
     /// Which transactions are visible.
     fn snapshot(&mut self) -> Call<'_, Snapshot>;
 
@@ -63,6 +85,18 @@ pub trait Queries: Send {
 
     /// Deletes the rows with these ids, and returns how many there were.
     fn delete(&mut self, ids: Vec<String>) -> Call<'_, usize>;
+
+    /// The id of some row, optionally of one that was written by a transaction before this one.
+    fn any_id(&mut self, before: Option<u32>) -> Call<'_, Option<String>>;
+
+    /// All rows of `ottla.offsets`.
+    fn positions(&mut self) -> Call<'_, Vec<InputOffset>>;
+
+    /// Adds or replaces at least one row of `ottla.offsets`.
+    fn store_positions(&mut self, positions: Vec<InputOffset>) -> Call<'_, ()>;
+
+    /// Deletes at least one row of `ottla.offsets`.
+    fn delete_positions(&mut self, positions: Vec<InputOffset>) -> Call<'_, ()>;
 
     /// The current version of a row.
     fn row<'a>(&'a mut self, table: &'a Table, id: &'a str) -> Call<'a, Option<Row>>;

@@ -144,6 +144,9 @@ commands! {
     Outboxes(OutboxCommand) {
         outboxes::ClaimOutbox -> OutboxReply,
         outboxes::AdvanceOutbox -> OutboxReply,
+        outboxes::PauseOutbox -> OutboxChangeReply,
+        outboxes::LinkInputs -> OutboxChangeReply,
+        outboxes::ChangeLink -> OutboxChangeReply,
     }
     Acls(AclCommand) {
         acls::CreateAcls -> CreateAclsReply,

@@ -36,6 +36,8 @@ pub const BASE_LEVEL: i16 = 11;
 pub const NODE_KEYS_LEVEL: i16 = 12;
 /// The level that has the records of rewinds, without which no step is acknowledged early.
 pub const REWINDS_LEVEL: i16 = 12;
+/// The level that has the records of links and pauses of outboxes.
+pub const OUTBOX_LINKS_LEVEL: i16 = 12;
 /// The highest level that this version can read.
 pub const MAX_LEVEL: i16 = NODE_KEYS_LEVEL;
 

@@ -8,15 +8,24 @@
 //! An operator can move an outbox from any phase to Recovering, Streaming or Deleted. A working copy of the log holds
 //! its outboxes in their phases. The relay decides on all other changes, because only it sees the database. This module
 //! makes sure that a position commits together with its records.
+//!
+//! A *link* says that a group keeps its positions in a topic in an outbox's database. It decides how that topic is
+//! [served](Serving).
 
+mod links;
+
+pub use links::{LinkedInput, Links};
+
+use crate::catalog::Topic;
 use crate::effect::Ticket;
 use crate::offsets::TopicOffsets;
 use bytes::Bytes;
 use ottla_types::record::{
-    LogRecord, OutboxRecord, OutboxStaged, OutboxState, OutboxUpdated, TransactionRecord,
+    LogRecord, OutboxLink, OutboxPaused, OutboxPhase, OutboxRecord, OutboxStaged, OutboxState, OutboxUpdated,
+    TransactionRecord,
 };
-use ottla_types::{ProducerEpoch, ProducerId, TopicPartition};
-use std::collections::{BTreeMap, VecDeque};
+use ottla_types::{Offset, ProducerEpoch, ProducerId, TopicPartition};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The memory of an id list without its ids, in bytes. It covers the state that accompanies a staged list.
 const ID_LIST_BYTES: usize = 256;
@@ -28,6 +37,56 @@ pub enum OutboxCommand {
     ClaimOutbox(ClaimOutbox, Ticket<OutboxReply>),
     /// See [`AdvanceOutbox`].
     AdvanceOutbox(AdvanceOutbox, Ticket<OutboxReply>),
+    /// See [`PauseOutbox`].
+    PauseOutbox(PauseOutbox, Ticket<OutboxChangeReply>),
+    /// See [`LinkInputs`].
+    LinkInputs(LinkInputs, Ticket<OutboxChangeReply>),
+    /// See [`ChangeLink`].
+    ChangeLink(ChangeLink, Ticket<OutboxChangeReply>),
+}
+
+/// Pauses or resumes an outbox.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PauseOutbox(pub OutboxPaused);
+
+/// Makes the links that these offsets would make in an [`AdvanceOutbox`], without committing them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkInputs {
+    /// The name of the outbox.
+    pub name: String,
+    /// By group.
+    pub offsets: BTreeMap<String, Vec<TopicOffsets>>,
+}
+
+/// Replaces or removes a link, unless it has changed since the caller saw it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangeLink {
+    /// What the caller saw.
+    pub from: Box<LinkedInput>,
+    /// None removes it.
+    pub to: Option<OutboxLink>,
+    /// Also moves the group to these positions, or to 0 in other partitions, and makes its members reload them.
+    pub rewind: Option<BTreeMap<i32, Offset>>,
+}
+
+/// Whether a change was made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutboxChangeReply {
+    /// It is in the log.
+    Done,
+    /// The cluster's level is too low for it, or the caller's view is outdated.
+    Refused,
+}
+
+/// How consumers get the records of a topic. Fetch names no group, so this applies to all of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Serving {
+    /// No database applies them.
+    AtOnce,
+    /// A database cannot take back what it has applied, so an archive must have them first.
+    OnceArchived,
+    /// A database's positions may not match the topic, so its consumer would skip records.
+    Withheld,
 }
 
 /// Aborts the outbox's open transaction, and fences all commands that are still on their way.
@@ -85,6 +144,8 @@ pub struct Outbox {
 pub struct Outboxes {
     table: BTreeMap<String, Outbox>,
     staged: BTreeMap<ProducerId, Vec<OutboxUpdated>>,
+    links: Links,
+    paused: BTreeSet<String>,
     bytes: usize,
 }
 
@@ -104,6 +165,39 @@ impl Outboxes {
         self.table.iter()
     }
 
+    /// The groups whose positions are in a database.
+    pub fn links(&self) -> &Links {
+        &self.links
+    }
+
+    /// Whether the operator has paused this outbox.
+    pub fn is_paused(&self, name: &str) -> bool {
+        self.paused.contains(name)
+    }
+
+    /// False in a working copy, where the database and its consumers belong to the original.
+    pub fn is_in_force(&self, input: &LinkedInput) -> bool {
+        self.get(&input.link.outbox).is_none_or(|outbox| !outbox.state.phase.is_held())
+    }
+
+    /// How one link wants its topic to be served.
+    pub fn serving_for(&self, input: &LinkedInput, topic: &Topic) -> Serving {
+        let OutboxLink { topic_id, is_stale, recovered_ends, .. } = &input.link;
+        if !self.is_in_force(input) {
+            Serving::AtOnce
+        } else if *is_stale || *topic_id != topic.id || !recovered_ends.is_empty() {
+            Serving::Withheld
+        } else {
+            Serving::OnceArchived
+        }
+    }
+
+    /// How a topic is served.
+    pub fn serving(&self, topic: &Topic) -> Serving {
+        let wishes = self.links.of_topic(&topic.name).map(|input| self.serving_for(input, topic));
+        wishes.max().unwrap_or(Serving::AtOnce)
+    }
+
     /// The records that make each outbox [held](ottla_types::record::OutboxPhase::held).
     pub fn hold_all(&self) -> Vec<LogRecord> {
         let changed = self.table.iter().filter(|(_, outbox)| outbox.state.phase.held() != outbox.state.phase);
@@ -115,7 +209,7 @@ impl Outboxes {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        self.bytes + self.links.bytes()
     }
 
     pub(crate) fn apply(&mut self, record: &OutboxRecord) {
@@ -125,6 +219,11 @@ impl Outboxes {
                 self.bytes += id_list_bytes(&update.ids);
                 self.staged.entry(*producer_id).or_default().push(update.clone());
             }
+            OutboxRecord::LinkChanged(change) => self.links.apply(change),
+            OutboxRecord::Paused(OutboxPaused { name, is_paused: true }) => {
+                _ = self.paused.insert(name.clone())
+            }
+            OutboxRecord::Paused(OutboxPaused { name, is_paused: false }) => _ = self.paused.remove(name),
         }
     }
 
@@ -140,6 +239,10 @@ impl Outboxes {
     }
 
     fn update(&mut self, OutboxUpdated { name, state, ids }: OutboxUpdated) {
+        if state.phase == OutboxPhase::Deleted {
+            self.links.remove_outbox(&name);
+            self.paused.remove(&name);
+        }
         let outbox = self.table.entry(name).or_default();
         self.bytes -= outbox.id_bytes;
         let forgotten = state.first_id_list.saturating_sub(outbox.state.first_id_list);
@@ -161,6 +264,10 @@ impl Outboxes {
                 );
             }
         }
+        rows.extend(self.links.iter().map(|input| input.clone().into_record().into()));
+        rows.extend(
+            self.paused.iter().map(|name| OutboxPaused { name: name.clone(), is_paused: true }.into()),
+        );
         for (&producer_id, updates) in &self.staged {
             rows.extend(
                 updates.iter().cloned().map(|update| LogRecord::from(OutboxStaged { producer_id, update })),

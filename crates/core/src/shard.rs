@@ -7,6 +7,7 @@ mod fencing;
 mod hidden_topics;
 mod invariants;
 mod outbox;
+mod outbox_links;
 mod retention;
 mod rewinding;
 mod shortage;

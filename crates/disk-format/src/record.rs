@@ -115,6 +115,8 @@ kinds! {
     67 0 OffsetsRetained = Offsets(OffsetRecord::OffsetsRetained);
     68 0 OutboxUpdated = Outboxes(OutboxRecord::Updated);
     69 0 OutboxStaged = Outboxes(OutboxRecord::Staged);
+    70 0 OutboxLinkChanged = Outboxes(OutboxRecord::LinkChanged);
+    71 0 OutboxPaused = Outboxes(OutboxRecord::Paused);
     72 0 VersionRegistered = Registry(RegistryRecord::VersionRegistered);
     73 0 VersionsDeleted = Registry(RegistryRecord::VersionsDeleted);
     74 0 VersionsRemoved = Registry(RegistryRecord::VersionsRemoved);

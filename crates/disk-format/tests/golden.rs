@@ -533,7 +533,20 @@ fn outboxes() -> Vec<LogRecord> {
         recoveries: 10,
     });
     let update = OutboxUpdated { name: "o".to_owned(), state, ids: Bytes::from_static(b"\x01\x01\x00a") };
-    vec![update.clone().into(), OutboxStaged { producer_id: ProducerId(11), update }.into()]
+    let link = ottla_types::record::OutboxLink {
+        outbox: "o".to_owned(),
+        topic_id: TopicId([1; 16]),
+        is_stale: true,
+        recovered_ends: vec![Offset(12)],
+    };
+    let link = Some(Box::new(link));
+    vec![
+        update.clone().into(),
+        OutboxStaged { producer_id: ProducerId(11), update }.into(),
+        ottla_types::record::OutboxLinkChanged { topic: "t".to_owned(), group_id: "g".to_owned(), link }
+            .into(),
+        ottla_types::record::OutboxPaused { name: "o".to_owned(), is_paused: true }.into(),
+    ]
 }
 
 fn schema() -> Arc<StoredSchema> {

@@ -58,8 +58,7 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
                 .to_owned()
         }
         Code::OutboxRecovered => {
-            "Nothing was lost or repeated. If there was no failover, check max_slot_wal_keep_size, and what drops \
-             slots or changes the publication."
+            "If there was no failover, check max_slot_wal_keep_size, and what drops slots or changes the publication."
                 .to_owned()
         }
         Code::OutboxRowsDeleted => {
@@ -73,10 +72,15 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
                 .to_owned()
         }
         Code::OutboxIgnoredChange => {
-            "Only insert into the outbox table, and keep only the offsets of existing partitions and consumer \
-             groups in ottla.offsets."
+            "Only insert into the outbox table. Keep only the offsets of existing partitions and consumer groups in \
+             ottla.offsets, and let an outbox read those groups and topics."
                 .to_owned()
         }
+        Code::OutboxCleanupFails => "Remove what prevents the deletion, such as a foreign key or a trigger. The relay keeps trying.".to_owned(),
+        Code::OutboxUnpublishedRows => "To publish them, run `ottla outbox resume NAME --from table`. Otherwise delete them.".to_owned(),
+        Code::OutboxUnprotected => "Follow the advice in the evidence.".to_owned(),
+        Code::OutboxStaleSlot => "Drop the slot on that server with pg_drop_replication_slot.".to_owned(),
+        Code::OutboxInputWithheld => "Follow the advice in the evidence. The topic is served again as soon as the positions match.".to_owned(),
         Code::ReadUncommitted => {
             let setting = setting(library, [
                 "isolation.level=read_committed",

@@ -44,6 +44,16 @@ pub enum Code {
     OutboxUnlimitedWal,
     /// A row of an outbox was updated, or an input offset has no partition or group.
     OutboxIgnoredChange,
+    /// An outbox cannot delete its published rows.
+    OutboxCleanupFails,
+    /// The table of an outbox has rows that its slot has passed.
+    OutboxUnpublishedRows,
+    /// The loss of a slot would stop an outbox, or could lose or reorder rows.
+    OutboxUnprotected,
+    /// A former primary still has an outbox's slot.
+    OutboxStaleSlot,
+    /// A topic is not served, because the positions in a database may not match it.
+    OutboxInputWithheld,
 }
 
 impl Code {
@@ -67,6 +77,11 @@ impl Code {
         Code::OutboxRowsDeleted,
         Code::OutboxUnlimitedWal,
         Code::OutboxIgnoredChange,
+        Code::OutboxCleanupFails,
+        Code::OutboxUnpublishedRows,
+        Code::OutboxUnprotected,
+        Code::OutboxStaleSlot,
+        Code::OutboxInputWithheld,
     ];
 
     /// The stable name, as in JSON, logs and metrics.
@@ -90,6 +105,11 @@ impl Code {
             Code::OutboxRowsDeleted => "outbox-rows-deleted",
             Code::OutboxUnlimitedWal => "outbox-unlimited-wal",
             Code::OutboxIgnoredChange => "outbox-ignored-change",
+            Code::OutboxCleanupFails => "outbox-cleanup-fails",
+            Code::OutboxUnpublishedRows => "outbox-unpublished-rows",
+            Code::OutboxUnprotected => "outbox-unprotected",
+            Code::OutboxStaleSlot => "outbox-stale-slot",
+            Code::OutboxInputWithheld => "outbox-input-withheld",
         }
     }
 
@@ -135,6 +155,21 @@ impl Code {
                 "An outbox's slot can fill the database's disk while the relay is down."
             }
             Code::OutboxIgnoredChange => "An outbox has ignored a change in its database.",
+            Code::OutboxCleanupFails => {
+                "An outbox cannot delete its published rows, and will stop when their ids fill its memory."
+            }
+            Code::OutboxUnpublishedRows => {
+                "An outbox table has rows that were skipped, or that never reached the slot."
+            }
+            Code::OutboxUnprotected => {
+                "If the slot of an outbox is lost, the outbox will stop, or may lose or reorder rows."
+            }
+            Code::OutboxStaleSlot => {
+                "A former primary still has the slot of an outbox, which fills its disk."
+            }
+            Code::OutboxInputWithheld => {
+                "Consumers get no records of a topic, because the positions in ottla.offsets may not match it."
+            }
         }
     }
 }

@@ -5,14 +5,7 @@ use crate::finding::{Code, Finding, Severity};
 
 /// A finding about the outbox that publishes with this transactional id, seen at `now`.
 pub fn outbox_finding(code: Code, transactional_id: String, evidence: String, now: i64) -> Finding {
-    let is_note = matches!(code, Code::OutboxRecovered | Code::OutboxUnlimitedWal);
-    let fix = match code {
-        Code::OffsetBeyondEnd => {
-            "Stop the consumers, and correct the row in ottla.offsets. Do this whenever you recreate an input topic."
-                .to_owned()
-        }
-        _ => advice::fix(code, None),
-    };
+    let is_note = matches!(code, Code::OutboxRecovered | Code::OutboxUnlimitedWal | Code::OutboxUnprotected);
     Finding {
         code,
         severity: if is_note { Severity::Note } else { Severity::Warning },
@@ -24,7 +17,7 @@ pub fn outbox_finding(code: Code, transactional_id: String, evidence: String, no
         offsets: None,
         clients: Vec::new(),
         evidence,
-        fix,
+        fix: advice::fix(code, None),
         count: 1,
         first_seen_ms: now,
         last_seen_ms: now,

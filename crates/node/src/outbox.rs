@@ -4,9 +4,10 @@ mod catalog;
 mod connection;
 mod queries;
 mod replication;
+mod survey;
 mod table_read;
 
-use connection::{Connection, text_at, value_at};
+use connection::{Connection, QUERY_TIMEOUT, classify, text_at, value_at, values};
 use ottla_broker::outbox_database::{Call, Connections, Database, DatabaseError};
 use ottla_core::config::Settings;
 use ottla_outbox::{OutboxConfig, ServerHistory};
@@ -15,9 +16,14 @@ use ottla_postgres::connection_string::HAS_PASSWORD;
 use ottla_postgres::session::SessionOptions;
 use std::cmp::Reverse;
 use std::sync::Arc;
+use survey::Survey;
 use tokio::task::JoinSet;
 
 const OLDEST_VERSION: u32 = 150_000;
+/// From this version on, creating a slot turns on logical decoding.
+const ON_DEMAND_DECODING_VERSION: u32 = 190_000;
+/// The SQLSTATE of a missing file.
+const UNDEFINED_FILE: &str = "58P01";
 
 pub(crate) struct Postgres {
     pub(crate) settings: Settings,
@@ -50,8 +56,10 @@ impl Database for Postgres {
                     "the connections to PostgreSQL have reached different servers".to_owned(),
                 ));
             }
+            let other_servers = Box::new(Survey { address, config, options, history: history.clone() });
             Ok(Connections {
                 history,
+                other_servers,
                 replication: Box::new(replication),
                 control: Box::new(control),
                 cleanup: Box::new(cleanup),
@@ -135,7 +143,9 @@ async fn probe(
         return Err(DatabaseError::Setup(format!(
             "PostgreSQL at {name} is too old: an outbox needs version 15 or later"
         )));
-    } else if text_at(&facts, 1) != "logical" {
+    } else if text_at(&facts, 1) != "logical"
+        && (text_at(&facts, 1) != "replica" || control.server.version < ON_DEMAND_DECODING_VERSION)
+    {
         return Err(DatabaseError::Setup(format!(
             "PostgreSQL at {name} needs wal_level=logical and a restart. On RDS, set rds.logical_replication=1, and on \
              Cloud SQL, cloudsql.logical_decoding=on"
@@ -151,8 +161,16 @@ async fn probe(
         ..ServerHistory::default()
     };
     if history.timeline > 1 {
-        let file = replication.one(&format!("TIMELINE_HISTORY {}", history.timeline)).await?;
-        history.forks = ServerHistory::parse_forks(text_at(&file, 1));
+        let command = format!("TIMELINE_HISTORY {}", history.timeline);
+        match replication.session.query(&command, QUERY_TIMEOUT).await {
+            // Only a relay that was on an earlier timeline needs the file, and it stops without it.
+            Err(error) if error.code() == Some(UNDEFINED_FILE) => {}
+            rows => {
+                for file in &rows.map_err(classify)? {
+                    history.forks = ServerHistory::parse_forks(text_at(&values(file)?, 1));
+                }
+            }
+        }
     }
     Ok(Primary { options, history, control, replication })
 }

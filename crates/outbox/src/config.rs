@@ -36,10 +36,25 @@ pub struct OutboxConfig {
     pub key_format: Format,
     /// How values are serialized.
     pub value_format: Format,
+    /// Whether a null or empty value is a tombstone in every format.
+    pub has_tombstones: bool,
+    /// What the first start does with the rows in the table.
+    pub first_start: FirstStart,
     /// Whether published rows are deleted.
     pub deletes: bool,
     /// `Type:name`.
     pub principal: String,
+}
+
+/// What the first start does with the rows in the table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FirstStart {
+    /// It publishes them, unless the client of another slot may have done so.
+    Auto,
+    /// It publishes them.
+    Table,
+    /// It leaves them out.
+    Now,
 }
 
 /// A column that becomes a header.
@@ -78,6 +93,12 @@ impl OutboxConfig {
             headers: text("headers").split(',').filter_map(HeaderColumn::parse).collect(),
             key_format: Format::named(&text("key.format")),
             value_format: Format::named(&text("value.format")),
+            has_tombstones: text("tombstones").eq_ignore_ascii_case("true"),
+            first_start: match text("start").as_str() {
+                "table" => FirstStart::Table,
+                "now" => FirstStart::Now,
+                _ => FirstStart::Auto,
+            },
             deletes: text("delete").eq_ignore_ascii_case("true"),
             principal: optional("principal").unwrap_or_else(|| format!("User:outbox-{name}")),
             topic,

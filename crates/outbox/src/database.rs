@@ -12,6 +12,8 @@ pub struct Inspection {
     pub table: Table,
     /// None if the slot is missing, or if PostgreSQL has invalidated it.
     pub slot: Option<Slot>,
+    /// At a first start: another logical slot of the database, if the table has rows.
+    pub earlier_reader: Option<String>,
 }
 
 /// Which WAL a server has.
@@ -44,6 +46,8 @@ pub struct Table {
     pub has_order_column: bool,
     /// Whether the publication also contains `ottla.offsets`.
     pub has_offsets: bool,
+    /// Whether a trigger keeps others from deleting its rows.
+    pub has_guard: bool,
 }
 
 /// A usable replication slot.
@@ -58,7 +62,7 @@ pub struct Slot {
 }
 
 /// The result of a periodic look at the slot.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct SlotReport {
     /// As in [`Inspection::slot`].
     pub slot: Option<Slot>,
@@ -66,6 +70,10 @@ pub struct SlotReport {
     pub wal_end: Lsn,
     /// Whether `max_slot_wal_keep_size` lets a slot fill the disk.
     pub is_wal_unlimited: bool,
+    /// Whether standbys can keep a copy of the slot.
+    pub can_fail_over: bool,
+    /// A logical slot of the same database that is not named like an outbox's.
+    pub other_slot: Option<String>,
 }
 
 /// Which transactions were visible at one moment.
@@ -107,6 +115,12 @@ impl Snapshot {
             xmax: xid(xmax)?,
             running: running.split_terminator(',').map(xid).collect::<Option<_>>()?,
         })
+    }
+
+    /// All transactions before this one had finished.
+    pub fn xmin(&self) -> u32 {
+        let oldest = self.running.iter().min_by_key(|xid| xid.wrapping_sub(self.xmax).cast_signed());
+        oldest.copied().unwrap_or(self.xmax)
     }
 
     /// Whether a committed transaction was visible. Ids wrap around, but a slot keeps its own within half the range.

@@ -12,6 +12,8 @@ pub enum Format {
     Json,
     /// As JsonConverter with its defaults.
     JsonWithSchema,
+    /// As JSON, which the broker then encodes with the latest schema of the topic's subject.
+    Registry,
 }
 
 /// The types of columns that are serialized differently.
@@ -94,6 +96,7 @@ impl Format {
         match name {
             "json" => Format::Json,
             "json-with-schema" => Format::JsonWithSchema,
+            "registry" => Format::Registry,
             _ => Format::Raw,
         }
     }

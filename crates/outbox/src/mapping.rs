@@ -107,10 +107,12 @@ impl Layout {
             }
             None => config.topic.clone(),
         };
+        let is_empty = value_at(values, self.value.index)
+            .is_none_or(|text| text.is_empty() || (self.value.kind == ColumnType::Bytes && text == "\\x"));
         Ok(Record {
             topic,
             key: self.key.as_ref().and_then(|key| key.serialize(values)),
-            value: self.value.serialize(values),
+            value: if config.has_tombstones && is_empty { None } else { self.value.serialize(values) },
             headers: self.headers.iter().map(|(number, field)| (*number, field.serialize(values))).collect(),
         })
     }
@@ -121,7 +123,10 @@ impl Field {
         let text = value_at(values, self.index);
         let (before, after) = match self.format {
             Format::Raw => return text.map(|text| self.kind.raw(text).into()),
-            Format::Json => ("", ""),
+            Format::Registry if text.is_none() || self.kind == ColumnType::Json => {
+                return text.map(|text| self.kind.raw(text).into());
+            }
+            Format::Json | Format::Registry => ("", ""),
             Format::JsonWithSchema => (self.envelope.as_str(), "}"),
         };
         let mut bytes = before.as_bytes().to_vec();

@@ -22,7 +22,25 @@ RETURNS bigint LANGUAGE sql AS $$
     SET previous_offset = stored.next_offset, next_offset = greatest(stored.next_offset, $4)
     RETURNING previous_offset
 $$;
+-- The same, but it fails if the consumer has continued from a later offset than the stored one.
+CREATE OR REPLACE FUNCTION ottla.advance_offset(
+    group_id text, topic text, partition integer, next_offset bigint, continued_from bigint)
+RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+    first_new bigint := ottla.advance_offset($1, $2, $3, $4);
+BEGIN
+    IF first_new < $5 THEN
+        RAISE 'the group % would skip the offsets % to % of partition % of %', $1, first_new, $5 - 1, $3, $2;
+    END IF;
+    RETURN first_new;
+END
+$$;
 ";
+
+/// The name of the trigger that keeps others from deleting. Its argument is the name of the outbox.
+pub const GUARD_TRIGGER: &str = "ottla_guard";
+/// A session that sets this to the name of the outbox passes the guard.
+pub const DELETER_SETTING: &str = "ottla.deleter";
 
 /// Quotes a name.
 pub fn identifier(name: &str) -> String {
@@ -39,24 +57,55 @@ pub fn table_name(config: &OutboxConfig) -> String {
     format!("{}.{}", identifier(&config.schema), identifier(&config.table))
 }
 
-/// Creates the tables and the publication, and grants the relay's `role` what it needs.
+/// Creates the tables and the publication, and grants the relay's `role` what it needs. It can be run again.
 pub fn setup(config: &OutboxConfig, role: &str) -> String {
     let table = table_name(config);
     let schema = identifier(&config.schema);
     let publication = identifier(&config.publication);
     let role = identifier(role);
     let columns = column_definitions(config).join(",\n    ");
+    let guard = if config.deletes { guard(config) } else { String::new() };
+    // Any change to an existing publication would count as a lost slot.
+    let publish = literal(&format!(
+        "BEGIN\n    \
+         CREATE PUBLICATION {publication} FOR TABLE {table}, ottla.offsets\n        \
+         WITH (publish = 'insert, update', publish_via_partition_root = true);\n\
+         EXCEPTION WHEN duplicate_object THEN NULL;\n\
+         END"
+    ));
     format!(
         "-- Run this as the owner of the database. The relay's role must exist, with LOGIN and REPLICATION.\n\
          BEGIN;\n\
          CREATE TABLE IF NOT EXISTS {table} (\n    {columns}\n);\n\n\
          {OFFSETS}\n\
-         CREATE PUBLICATION {publication} FOR TABLE {table}, ottla.offsets\n    \
-         WITH (publish = 'insert, update', publish_via_partition_root = true);\n\
+         {guard}\
+         DO {publish};\n\
          GRANT USAGE ON SCHEMA {schema}, ottla TO {role};\n\
          GRANT SELECT, DELETE ON {table} TO {role};\n\
-         GRANT SELECT ON ottla.offsets TO {role};\n\
+         GRANT SELECT, INSERT, UPDATE, DELETE ON ottla.offsets TO {role};\n\
          COMMIT;\n"
+    )
+}
+
+fn guard(config: &OutboxConfig) -> String {
+    format!(
+        "\
+-- The table replaces a lost slot, so a cleanup job must not delete from it.
+CREATE OR REPLACE FUNCTION ottla.guard() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF current_setting('{DELETER_SETTING}', true) IS DISTINCT FROM TG_ARGV[0] THEN
+        RAISE 'only the outbox % may delete from %, because its rows may be unpublished', TG_ARGV[0], TG_TABLE_NAME
+        USING HINT = format('To delete rows by hand, first run: SET {DELETER_SETTING} = %L', TG_ARGV[0]);
+    END IF;
+    RETURN NULL;
+END
+$$;
+CREATE OR REPLACE TRIGGER {GUARD_TRIGGER} BEFORE DELETE OR TRUNCATE ON {}
+    FOR EACH STATEMENT EXECUTE FUNCTION ottla.guard({});
+
+",
+        table_name(config),
+        literal(&config.name)
     )
 }
 

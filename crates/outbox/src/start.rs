@@ -1,14 +1,16 @@
 //! Decides how a relay starts, from its stored state and what it finds in the database.
 
-use crate::config::OutboxConfig;
+use crate::config::{FirstStart, OutboxConfig};
 use crate::database::Inspection;
-use ottla_types::record::{Lsn, OutboxPhase, OutboxPosition, OutboxState, TableContent};
+use ottla_types::record::{Lsn, OutboxPhase, OutboxPosition, OutboxSource, OutboxState, TableContent};
 
 /// Why a relay cannot continue without losing or repeating rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
     /// The slot exists, but there is no state.
     ForeignSlot,
+    /// There is no state and no slot, and the client of another slot may have published the rows in the table.
+    EarlierReader,
     /// The slot has been confirmed beyond the position.
     SlotAhead,
     /// The slot is missing or invalidated, and the table cannot replace it.
@@ -37,10 +39,10 @@ pub fn decide(
     found: &Inspection,
 ) -> Result<OutboxState, Stop> {
     let Some(stored) = stored else {
-        return if found.slot.is_some() {
-            Err(Stop::ForeignSlot)
-        } else {
-            Ok(from_table(config, None, found))
+        return match (found.slot, &found.earlier_reader, config.first_start) {
+            (Some(_), ..) => Err(Stop::ForeignSlot),
+            (None, Some(_), FirstStart::Auto) => Err(Stop::EarlierReader),
+            _ => Ok(from_table(config, None, found)),
         };
     };
     check_source(stored, found)?;
@@ -91,6 +93,28 @@ pub fn check_source(stored: &OutboxState, found: &Inspection) -> Result<(), Stop
     }
 }
 
+/// Whether the slot is the one that this state has created or adopted, and nobody else has moved it since.
+pub fn owns_slot(stored: &OutboxState, found: &Inspection) -> bool {
+    let OutboxSource { system_id, database, .. } = found.source();
+    let is_untouched = match stored.phase {
+        OutboxPhase::Recovering => true,
+        OutboxPhase::Streaming | OutboxPhase::Diverged => {
+            found.slot.is_none_or(|slot| slot.confirmed <= stored.position.lsn)
+        }
+        _ => false,
+    };
+    is_untouched && (stored.source.system_id, stored.source.database) == (system_id, database)
+}
+
+/// Whether the table was replaced, and the slot can still deliver the rows of the former one.
+pub fn has_former_table(stored: &OutboxState, found: &Inspection) -> bool {
+    stored.phase == OutboxPhase::Streaming
+        && stored.source.table != found.table.oid
+        && found.slot.is_some()
+        && owns_slot(stored, found)
+        && check_source(&OutboxState { source: found.source(), ..stored.clone() }, found).is_ok()
+}
+
 /// The state that publishes all rows in the table.
 pub fn from_table(config: &OutboxConfig, stored: Option<&OutboxState>, found: &Inspection) -> OutboxState {
     let table = if config.deletes { TableContent::Exact } else { TableContent::HasOldRows };
@@ -115,8 +139,13 @@ pub fn from_slot(stored: Option<&OutboxState>, found: &Inspection, confirmed: Ls
 }
 
 impl Stop {
+    /// Whether the database may have lost commits, and with them the latest positions of consumers.
+    pub fn has_gone_back(self) -> bool {
+        matches!(self, Stop::OtherSystem | Stop::Forked | Stop::Diverged)
+    }
+
     /// The cause and the fix.
-    pub fn explain(self, config: &OutboxConfig) -> String {
+    pub fn explain(self, config: &OutboxConfig, found: &Inspection) -> String {
         let OutboxConfig { name, slot, publication, .. } = config;
         let resume = |from: &str| format!("`ottla outbox resume {name} --from {from}`");
         let choice = format!(
@@ -131,15 +160,25 @@ impl Stop {
         };
         match self {
             Stop::ForeignSlot => format!(
-                "the slot {slot:?} exists, but this broker has no position for it. If something else is using it, \
-                 change {}. To take it over, run {}",
-                config.key("slot"),
-                resume("slot")
+                "the slot {slot:?} exists, but this broker has no position for it. To take it over, stop its client \
+                 and run {}. If it serves another table, change {}",
+                resume("slot"),
+                config.key("slot")
+            ),
+            Stop::EarlierReader => format!(
+                "the table has rows, and the client of the slot {:?} may have published them. To take that slot \
+                 over, set {}. Otherwise, {choice}",
+                found.earlier_reader.as_deref().unwrap_or_default(),
+                config.key("slot")
             ),
             Stop::SlotAhead => format!(
-                "the slot {slot:?} is ahead of the stored position, so the topics may lack rows. Either the broker was \
-                 restored, or something else has used the slot. Run {} to accept the gap, or {choice}",
-                resume("slot")
+                "the slot {slot:?} is ahead of the stored position, so the topics may lack rows. The broker was \
+                 restored, or something else has used or recreated the slot. {}",
+                if config.deletes {
+                    format!("Run {} to publish the rows that remain in the table", resume("table"))
+                } else {
+                    format!("Run {} to accept the gap, or {choice}", resume("slot"))
+                }
             ),
             Stop::SlotLost(table) => {
                 format!(

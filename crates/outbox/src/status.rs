@@ -2,6 +2,9 @@
 //!
 //! A DescribeConfigs for [`RESOURCE_TYPE`] returns a key for each outbox, whose value is its [`Status`] as JSON. An
 //! IncrementalAlterConfigs for that type and the name of an outbox sets [`ACTION_KEY`] to an [`Action`] as JSON.
+//!
+//! If the resource of a DescribeConfigs has a name, which is [`GROUP_PREFIX`] or [`OUTBOX_PREFIX`] and the name of one,
+//! each value is an [`InputPosition`] instead.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,6 +12,10 @@ use serde::{Deserialize, Serialize};
 pub const RESOURCE_TYPE: i8 = 112;
 /// The key that carries an [`Action`].
 pub const ACTION_KEY: &str = "action";
+/// Asks for the positions of a group.
+pub const GROUP_PREFIX: &str = "group:";
+/// Asks for the positions that an outbox relays.
+pub const OUTBOX_PREFIX: &str = "outbox:";
 
 /// What a relay is doing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,11 +38,13 @@ pub enum State {
     Deleted,
     /// It has a position but no settings, so its slot retains WAL without end.
     Unconfigured,
+    /// The operator has paused it.
+    Paused,
 }
 
 impl State {
     /// All states with their names.
-    pub const ALL: [(State, &str); 8] = [
+    pub const ALL: [(State, &str); 9] = [
         (State::Starting, "starting"),
         (State::Streaming, "streaming"),
         (State::Recovering, "recovering"),
@@ -44,6 +53,7 @@ impl State {
         (State::Stopped, "stopped"),
         (State::Deleted, "deleted"),
         (State::Unconfigured, "unconfigured"),
+        (State::Paused, "paused"),
     ];
 
     /// As in JSON and metrics.
@@ -70,7 +80,7 @@ pub struct Status {
     pub blocking_transaction: Option<u32>,
     /// The stored position, as an LSN.
     pub position: Option<String>,
-    /// The age of the oldest transaction that has arrived and is not published, by the database's clock and ours.
+    /// For how long a committed row may have been waiting.
     pub lag_ms: u64,
     /// How far the server's WAL is ahead of what the relay has handled.
     pub lag_bytes: Option<u64>,
@@ -85,6 +95,29 @@ pub struct Status {
     /// Whether this is a working copy, whose relay leaves the database to the original.
     #[serde(default)]
     pub is_held: bool,
+    /// Whether the slot was last seen to be the relay's own.
+    #[serde(default)]
+    pub owns_slot: bool,
+    /// Whether the slot was last seen at the stored position, so that its next client would repeat nothing.
+    #[serde(default)]
+    pub is_slot_current: bool,
+}
+
+/// A row of `ottla.offsets`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InputPosition {
+    /// The outbox that relays it.
+    pub outbox: String,
+    /// The consumer group.
+    pub group: String,
+    /// The name of the input topic.
+    pub topic: String,
+    /// Its partition.
+    pub partition: i32,
+    /// The first offset that the database has not applied.
+    pub offset: i64,
+    /// If the database has applied records that the log has lost: the offset of the first one.
+    pub lost_from: Option<i64>,
 }
 
 /// What an operator can tell a relay.
@@ -93,7 +126,11 @@ pub struct Status {
 pub enum Action {
     /// Leave out the database transaction with this id, which blocks the relay.
     Skip(u32),
-    /// Release a held outbox, which then continues from its stored position.
+    /// Stop publishing, and move the slot to the stored position.
+    Pause,
+    /// Move each position in `ottla.offsets` that is beyond the recovered end of its partition back to that end.
+    Repair,
+    /// Release a paused or held outbox, which then continues from its stored position.
     Resume,
     /// Publish all rows in the table, and continue with a new slot.
     ResumeFromTable,
@@ -101,6 +138,6 @@ pub enum Action {
     ResumeFromSlot,
     /// Continue with a new slot, and leave out the rows in the table.
     ResumeFromNow,
-    /// Forget the position, and drop the slot unless the outbox is held.
+    /// Forget the position, and drop the slot if it is the relay's own.
     Delete,
 }

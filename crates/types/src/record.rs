@@ -50,8 +50,8 @@ pub use offsets::{
     OffsetsStaged, StagedRestored,
 };
 pub use outbox::{
-    Lsn, OutboxPhase, OutboxPosition, OutboxRecord, OutboxSource, OutboxStaged, OutboxState, OutboxUpdated,
-    TableContent,
+    Lsn, OutboxLink, OutboxLinkChanged, OutboxPaused, OutboxPhase, OutboxPosition, OutboxRecord,
+    OutboxSource, OutboxStaged, OutboxState, OutboxUpdated, TableContent,
 };
 pub use partition::{
     AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchReferenced, BatchesAdopted,
@@ -226,6 +226,8 @@ records! {
     Outboxes(OutboxRecord) {
         Updated(OutboxUpdated),
         Staged(OutboxStaged),
+        LinkChanged(OutboxLinkChanged),
+        Paused(OutboxPaused),
     }
     Acls(AclRecord) {
         AclsChanged(AclsChanged),

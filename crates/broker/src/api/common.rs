@@ -14,6 +14,7 @@ pub(super) mod group_member;
 pub(super) mod illegal_sasl_state;
 pub(super) mod injection;
 pub(super) mod leader_epoch;
+pub(super) mod linked_groups;
 pub(super) mod offset_resets;
 pub(super) mod offset_topics;
 pub(super) mod packed_rows;

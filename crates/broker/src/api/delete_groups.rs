@@ -3,6 +3,7 @@
 
 use super::AnswerError;
 use super::common::authorization::{GROUP_DENIED, Verdict, take_denied};
+use super::common::linked_groups::{LinkedChange, NOT_CARRIED};
 use crate::context::Context;
 use crate::security::audit;
 use crate::security::authorizer::{Resource, Rights};
@@ -12,6 +13,7 @@ use ottla_types::acl::Operation;
 use ottla_wire::messages::delete_groups_response::DeletableGroupResult;
 use ottla_wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 use ottla_wire::{ErrorCode, Text};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Needs DELETE on each group (S-343).
 pub(crate) fn authorize(
@@ -32,9 +34,17 @@ pub(crate) fn authorize(
 pub(crate) async fn answer(
     ctx: &Context,
     session: &Session,
-    request: DeleteGroupsRequest,
+    mut request: DeleteGroupsRequest,
     version: i16,
 ) -> Result<DeleteGroupsResponse, AnswerError> {
+    let refused = delete_in_databases(ctx, &request.groups_names).await?;
+    request.groups_names.retain(|group_id| !refused.contains_key(&**group_id));
+    let refused = refused.into_iter().map(|(group_id, why)| DeletableGroupResult {
+        group_id: group_id.into(),
+        error_code: NOT_CARRIED.0,
+        error_message: (version >= 3).then(|| why.into()),
+        ..Default::default()
+    });
     let groups = request.groups_names.iter().map(String::from).collect();
     let results = ctx.host.submit(session.attributed(DeleteGroups { groups })).await?;
     let results = request.groups_names.into_iter().zip(results).map(|(group_id, result)| {
@@ -50,7 +60,27 @@ pub(crate) async fn answer(
             ..Default::default()
         }
     });
-    Ok(DeleteGroupsResponse { results: results.collect(), ..Default::default() })
+    Ok(DeleteGroupsResponse { results: results.chain(refused).collect(), ..Default::default() })
+}
+
+/// Returns the groups whose positions a database has kept, each with the reason.
+async fn delete_in_databases(
+    ctx: &Context,
+    groups: &[Text],
+) -> Result<BTreeMap<String, String>, AnswerError> {
+    let asked = BTreeSet::from_iter(groups.iter().map(String::from));
+    let changes = ctx.host.peek(move |shard, _, _| {
+        let linked = BTreeSet::from_iter(shard.outboxes().links().iter().map(|input| &input.group_id));
+        let linked = linked.into_iter().filter(|group_id| asked.contains(*group_id));
+        Vec::from_iter(linked.filter_map(|group_id| {
+            Some((group_id.clone(), LinkedChange::of_deleted_group(shard, group_id)?))
+        }))
+    });
+    let mut refused = BTreeMap::new();
+    for (group_id, change) in changes.await? {
+        refused.extend(change.carry_along(ctx).await?.err().map(|why| (group_id, why)));
+    }
+    Ok(refused)
 }
 
 fn explain(error: DeleteGroupError) -> (ErrorCode, &'static str) {

@@ -88,8 +88,8 @@ pub(crate) async fn answer(
     if let [DescribeConfigsResource { resource_type: DELETED_TOPICS, .. }] = resources[..] {
         return Ok(Outcome::Send(deleted_topics::answer(ctx, session).await?));
     }
-    if let [DescribeConfigsResource { resource_type: OUTBOX, .. }] = resources[..] {
-        return Ok(Outcome::Send(outboxes::answer(ctx)));
+    if let [DescribeConfigsResource { resource_type: OUTBOX, resource_name, .. }] = &resources[..] {
+        return Ok(Outcome::Send(Box::pin(outboxes::answer(ctx, resource_name)).await?));
     }
     if resources.len() > MAX_WITH_REPEATS {
         resources = merge(resources);

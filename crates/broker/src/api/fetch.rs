@@ -208,7 +208,10 @@ impl FetchAccess<'_> {
         };
         let deadline = if allowed.is_empty() && !reads.is_empty() { Instant::now() } else { deadline };
         let reader = RecordReader { backlog: Some(&self.session.backlog), ..ctx.record_reader() };
-        let (results, charge) = reader.read(&allowed, bounds, deadline).await?;
+        let (mut results, charge) = reader.read(&allowed, bounds, deadline).await?;
+        if results.iter().flatten().any(|records| records.may_be_linked) {
+            Box::pin(ctx.linked_inputs.hold_back(&ctx.host, &ctx.reader, &mut results, deadline)).await?;
+        }
         // A replica may have learned the name of a topic id only during the read.
         let unchanged = !ctx.is_replica() && acl_changes == ctx.host.settings().access().acl_changes();
         let still = if unchanged { None } else { Some(self.may_read(reads)) };

@@ -7,8 +7,9 @@ use super::common::committed_rows::{
 };
 use super::common::diagnosis;
 use super::common::group_member::member_ref;
+use super::common::linked_groups::NOT_CARRIED;
 use super::common::offset_resets::OffsetReset;
-use super::common::subject::Member;
+use super::common::subject::{Member, Reason};
 use crate::context::Context;
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -50,8 +51,14 @@ pub(crate) async fn answer(
     let commit = CommitOffsets { member, topics, retention, knows_member_epochs: version >= 9 };
     // Commits overlap on a connection, so nothing may be awaited before the command is submitted.
     let (results, reset) = if request.generation_id_or_member_epoch < 0 {
-        let (results, reset) = OffsetReset::submit(ctx, session, commit).await?;
-        (results, Some(reset))
+        match OffsetReset::submit(ctx, session, commit).await? {
+            (Ok(results), reset) => (results, Some(reset)),
+            (Err(why), _) => {
+                ctx.refused(&request.group_id, NOT_CARRIED, &Reason(None, why));
+                let topics = refuse_all(&request.topics, NOT_CARRIED.0);
+                return Ok(OffsetCommitResponse { topics, ..Default::default() });
+            }
+        }
     } else {
         (ctx.host.submit(commit).await?, None)
     };

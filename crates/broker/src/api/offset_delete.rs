@@ -3,6 +3,7 @@
 
 use super::AnswerError;
 use super::common::authorization::{TOPIC_DENIED, TopicChecks, Verdict, take_denied};
+use super::common::linked_groups::{LinkedChange, NOT_CARRIED};
 use crate::context::Context;
 use crate::security::audit;
 use crate::security::authorizer::{Resource, Rights};
@@ -16,6 +17,7 @@ use ottla_wire::messages::offset_delete_response::{
     OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
 use ottla_wire::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
+use std::collections::BTreeSet;
 
 /// Needs DELETE on the group, READ on each topic (S-347).
 pub(crate) fn authorize(
@@ -55,6 +57,9 @@ pub(crate) async fn answer(
     if request.group_id.is_empty() {
         return Ok(top_level(ErrorCode::INVALID_GROUP_ID));
     }
+    if let Some(refusal) = delete_in_database(ctx, &request).await? {
+        return Ok(top_level(refusal));
+    }
     let topics = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|partition| partition.partition_index);
         (TopicRef::Name((&topic.name).into()), partitions.collect())
@@ -79,6 +84,32 @@ pub(crate) async fn answer(
         );
     }
     Ok(OffsetDeleteResponse { topics, ..Default::default() })
+}
+
+/// Returns the error of the request, if a database has these offsets too, and keeps them.
+async fn delete_in_database(
+    ctx: &Context,
+    request: &OffsetDeleteRequest,
+) -> Result<Option<ErrorCode>, AnswerError> {
+    let (group_id, topics) = (request.group_id.clone(), request.topics.clone());
+    let look = ctx.host.peek(move |shard, _, _| {
+        let linked = topics.iter().filter(|topic| {
+            let link = shard.outboxes().links().get(&topic.name, &group_id);
+            link.is_some_and(|input| shard.outboxes().is_in_force(input))
+        });
+        let partitions = BTreeSet::from_iter(linked.flat_map(|topic| {
+            topic.partitions.iter().map(|partition| (topic.name.to_string(), partition.partition_index))
+        }));
+        // The state machine would delete the offsets of a topic that no member subscribes to.
+        if !partitions.is_empty() && shard.groups().member_count(&group_id) > 0 {
+            return Err(ErrorCode::NON_EMPTY_GROUP);
+        }
+        Ok(LinkedChange::of_deleted_offsets(shard, &group_id, partitions))
+    });
+    Ok(match look.await? {
+        Ok(Some(change)) => change.carry_along(ctx).await?.err().map(|_| NOT_CARRIED),
+        outcome => outcome.err(),
+    })
 }
 
 fn top_level(error: ErrorCode) -> OffsetDeleteResponse {

@@ -5,13 +5,18 @@
 mod actions;
 mod attempt;
 mod batches;
+mod checkup;
 mod cleaner;
+mod encoding;
 mod halt;
+mod inputs;
+mod leftovers;
 mod offsets;
 mod publisher;
 mod pump;
 mod relay;
 mod reporter;
+mod slot;
 
 use crate::context::Context;
 use crate::context::outboxes::ActionRequest;
@@ -47,9 +52,12 @@ pub(super) async fn run(ctx: &Arc<Context>) {
     }
     let mut tasks = JoinSet::new();
     for (name, config) in configs {
-        let (live, requests) = ctx.relays.register(&name);
+        let (live, requests) = ctx.relays.register(&name, config.as_ref().ok().cloned());
         let reporter = Reporter::new(Arc::clone(ctx), name, live);
         let publisher = Publisher::new(reporter.clone());
+        reporter.interrupted();
+        let serving = inputs::keep_served(reporter.clone());
+        tasks.spawn(async move { _ = serving.await });
         match config {
             Ok(config) => tasks.spawn(supervise(Relay::new(config, reporter, publisher), requests)),
             Err(halt) => tasks.spawn(stand_by(halt, reporter, publisher, requests)),
@@ -65,7 +73,7 @@ fn started_outboxes(shard: &Shard) -> Vec<String> {
     started.map(|(name, _)| name.clone()).collect()
 }
 
-fn read_configs(ctx: &Context) -> BTreeMap<String, Result<OutboxConfig, Halt>> {
+fn read_configs(ctx: &Context) -> BTreeMap<String, Result<Arc<OutboxConfig>, Halt>> {
     let settings = &ctx.given_settings;
     let names =
         BTreeSet::from_iter(settings.all_given().keys().filter_map(|key| Some(split_outbox_key(key)?.0)));
@@ -79,7 +87,7 @@ fn read_configs(ctx: &Context) -> BTreeMap<String, Result<OutboxConfig, Halt>> {
             Some(other) => {
                 Err(format!("the outbox {other} uses the same slot: change {}", config.key("slot")))
             }
-            None => Ok(config),
+            None => Ok(Arc::new(config)),
         }
     };
     names.into_iter().map(|name| (name.to_owned(), read(name).map_err(Halt::stopped))).collect()
@@ -92,6 +100,7 @@ async fn supervise(mut relay: Relay, mut requests: Receiver<ActionRequest>) {
             Some(request) = requests.recv() => request,
             () = retry(&mut relay) => return,
         };
+        relay.reporter.interrupted();
         let outcome = relay.act(action).await;
         // A caller that is gone needs no reply.
         let _ = caller.send(outcome.map_err(|halt| halt.to_string()));
@@ -103,7 +112,9 @@ async fn retry(relay: &mut Relay) {
     let mut pause = FIRST_PAUSE;
     loop {
         let commits = relay.publisher.commits;
-        let Err(halt) = relay.attempt().await else { continue };
+        let outcome = relay.attempt().await;
+        relay.reporter.interrupted();
+        let Err(halt) = outcome else { continue };
         // Consumers must not wait for a half-published transaction while the database is away.
         if matches!(halt, Halt::HostGone) || matches!(relay.publisher.reset().await, Err(Halt::HostGone)) {
             return;

@@ -1,9 +1,13 @@
 //! Where requests meet the relays of outboxes. Only the leader has any.
 
+mod lag;
+
+pub(crate) use lag::Lag;
+
 use super::Context;
+use ottla_outbox::OutboxConfig;
 use ottla_outbox::status::{Action, Status};
 use ottla_sync::Mutex;
-use ottla_types::Millis;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
@@ -15,12 +19,13 @@ pub(crate) type ActionRequest = (Action, oneshot::Sender<Result<(), String>>);
 #[derive(Debug, Default)]
 pub(crate) struct LiveStatus {
     pub(crate) status: Status,
-    /// The commit time of the oldest transaction that has arrived and is not published.
-    pub(crate) behind_since: Option<Millis>,
+    pub(crate) lag: Lag,
 }
 
 #[derive(Debug)]
 struct RelayHandle {
+    /// None if its settings are wrong or missing.
+    config: Option<Arc<OutboxConfig>>,
     live: Arc<Mutex<LiveStatus>>,
     actions: mpsc::Sender<ActionRequest>,
 }
@@ -30,12 +35,25 @@ struct RelayHandle {
 pub(crate) struct Relays(Arc<Mutex<BTreeMap<String, RelayHandle>>>);
 
 impl Relays {
-    pub(crate) fn register(&self, name: &str) -> (Arc<Mutex<LiveStatus>>, mpsc::Receiver<ActionRequest>) {
+    pub(crate) fn register(
+        &self,
+        name: &str,
+        config: Option<Arc<OutboxConfig>>,
+    ) -> (Arc<Mutex<LiveStatus>>, mpsc::Receiver<ActionRequest>) {
         let status = Status { name: name.to_owned(), ..Status::default() };
-        let live = Arc::new(Mutex::new(LiveStatus { status, behind_since: None }));
+        let live = Arc::new(Mutex::new(LiveStatus { status, lag: Lag::default() }));
         let (actions, requests) = mpsc::channel(1);
-        self.0.lock().insert(name.to_owned(), RelayHandle { live: Arc::clone(&live), actions });
+        self.0.lock().insert(name.to_owned(), RelayHandle { config, live: Arc::clone(&live), actions });
         (live, requests)
+    }
+
+    /// The settings of each relay that has valid ones.
+    pub(crate) fn configs(&self) -> Vec<Arc<OutboxConfig>> {
+        self.0.lock().values().filter_map(|relay| relay.config.clone()).collect()
+    }
+
+    pub(crate) fn find(&self, name: &str) -> Option<(Arc<OutboxConfig>, Arc<Mutex<LiveStatus>>)> {
+        self.0.lock().get(name).and_then(|relay| Some((relay.config.clone()?, Arc::clone(&relay.live))))
     }
 
     /// Returns once the relay has carried out the action, or has refused it.
@@ -54,7 +72,7 @@ impl Context {
         let now = self.host.live().now();
         let status = |relay: &RelayHandle| {
             let live = relay.live.lock();
-            let lag_ms = live.behind_since.and_then(|since| u64::try_from(now.since(since).0).ok());
+            let lag_ms = live.lag.since().and_then(|since| u64::try_from(now.since(since).0).ok());
             Status { lag_ms: lag_ms.unwrap_or(0), ..live.status.clone() }
         };
         self.relays.0.lock().values().filter(|relay| !relay.actions.is_closed()).map(status).collect()

@@ -85,9 +85,19 @@ pub(crate) struct PartitionRecords {
     pub(crate) offsets: u64,
     /// Nothing was read, because the response budget had no room.
     pub(crate) is_postponed: bool,
+    /// False if no database applies the records of this partition.
+    pub(crate) may_be_linked: bool,
 }
 
 impl PartitionRecords {
+    /// Drops the records.
+    pub(crate) fn clear(&mut self) {
+        plan::clear(&mut self.plan);
+        self.chunks.clear();
+        self.bytes = 0;
+        self.offsets = 0;
+    }
+
     /// Whether a batch belongs to an aborted transaction. Always false unless the read was `read_committed`.
     pub(crate) fn is_aborted(&self, batch: &Batch) -> bool {
         let header = batch.header();
@@ -248,6 +258,7 @@ impl RecordReader<'_> {
         let mut results = Vec::with_capacity(plans.partitions.len());
         let mut bytes = 0;
         let until = Instant::now() + MAX_READ_TIME;
+        let may_be_linked = plans.has_linked_input;
         for (read, mut plan) in reads.iter().zip(plans.partitions) {
             if let Ok((_, planned)) = &mut plan
                 && bytes > 0
@@ -258,7 +269,7 @@ impl RecordReader<'_> {
             }
             let result = self.read_partition(read, plan, isolation, until).await?;
             bytes += result.as_ref().map_or(0, |records| records.bytes);
-            results.push(result.map(|records| PartitionRecords { is_postponed, ..records }));
+            results.push(result.map(|records| PartitionRecords { is_postponed, may_be_linked, ..records }));
         }
         charge.shrink(overhead + bytes);
         Ok((results, charge))
@@ -333,7 +344,7 @@ fn records(at: TopicPartition, mut plan: ReadPlan, stored: StoredBatches) -> Par
     // Transactions that start after the last batch read do not belong in this response (T-205).
     plan.trim_aborted(stored.last.unwrap_or(Offset::NONE));
     let StoredBatches { chunks, bytes, offsets, .. } = stored;
-    PartitionRecords { at, plan, chunks, bytes, offsets, is_postponed: false }
+    PartitionRecords { at, plan, chunks, bytes, offsets, is_postponed: false, may_be_linked: false }
 }
 
 /// Waits until a watched partition advances or the deadline passes.

@@ -1,6 +1,7 @@
 //! `ottla group`: groups of all types, their members and their offsets.
 
 mod config;
+mod database_positions;
 mod description;
 mod lag;
 mod reset;
@@ -160,8 +161,11 @@ async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Res
     let group = find(client, name).await?;
     let (description, mut lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
     lag::add_seconds(client, &mut lags).await;
+    let in_database =
+        if is_share(&group) { Ok(Vec::new()) } else { database_positions::read(client, name).await };
     if json {
         let mut object = description.json(name);
+        database_positions::add_to(&mut object, &in_database);
         object["lag"] = lag::total(&lags).into();
         object["held_back"] = lag::total_held_back(&lags).into();
         object["offsets"] = lag::objects(&lags, is_share(&group)).into();
@@ -172,6 +176,7 @@ async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Res
         out.line("")?;
         lag::print(&lags, is_share(&group), false, out)?;
     }
+    database_positions::print(&in_database, out)?;
     for row in lags.iter().filter(|row| row.end.is_some() && row.offset > row.end) {
         out.line(format!(
             "The offset of {}[{}] is beyond its end, so a restart skips or repeats records.",
@@ -200,7 +205,8 @@ pub(crate) async fn delete(client: &Client, group: &str) -> Result<(), Failure> 
     let request = DeleteGroupsRequest { groups_names: vec![group.into()], ..Default::default() };
     let answer = client.call(node, request).await?;
     for result in &answer.results {
-        refused(result.error_code, "DeleteGroups", || quoted(group), result.error_message.as_deref())?;
+        refused(result.error_code, "DeleteGroups", || quoted(group), result.error_message.as_deref())
+            .map_err(database_positions::explain)?;
     }
     Ok(())
 }

@@ -4,12 +4,13 @@ use crate::connection::Connect;
 use crate::failure::{Failure, in_one_line, refused};
 use crate::output::advice::with_connection;
 use crate::output::out::Out;
+use crate::output::terminal::say;
 use clap::{Args, Subcommand, ValueEnum};
 use ottla_admin::outboxes;
 use ottla_client::{Client, Node};
 use ottla_core::config::split_outbox_key;
 use ottla_node::Config;
-use ottla_outbox::status::{Action, State, Status};
+use ottla_outbox::status::{Action, InputPosition, State, Status};
 use ottla_outbox::{OutboxConfig, sql};
 use ottla_wire::ErrorCode;
 use serde_json::json;
@@ -39,15 +40,29 @@ enum Command {
         /// The outbox.
         name: String,
     },
-    /// Continue after the relay has stopped because it could lose or repeat rows, or because this is a working copy.
+    /// Stop publishing until `resume`, also across restarts. The slot retains PostgreSQL's log meanwhile.
+    Pause {
+        /// The outbox.
+        name: String,
+    },
+    /// After a restore, move the positions in ottla.offsets and their groups back to the end of what was restored.
+    Repair {
+        /// The outbox.
+        name: String,
+        /// Show which records were lost, without changing anything.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Continue after a pause, after a stop that prevented lost or repeated rows, or in a working copy.
     Resume {
         /// The outbox.
         name: String,
-        /// Where to continue. Without it, a working copy that replaces its original continues from its own position.
+        /// Where to continue. Without it, the outbox continues from its own position.
         #[arg(long, value_enum)]
         from: Option<Source>,
     },
-    /// Drop the replication slot and forget the position. Run this before you remove the settings.
+    /// Forget the position, and drop the replication slot if it is the outbox's own. Run this before you remove the
+    /// settings.
     Delete {
         /// The outbox.
         name: String,
@@ -82,9 +97,11 @@ impl Outbox {
         let name = match &self.command {
             Command::Sql(sql) => return sql.run(out),
             Command::Describe { name } => name.as_deref(),
-            Command::Skip { name } | Command::Resume { name, .. } | Command::Delete { name } => {
-                Some(name.as_str())
-            }
+            Command::Skip { name }
+            | Command::Pause { name }
+            | Command::Repair { name, .. }
+            | Command::Resume { name, .. }
+            | Command::Delete { name } => Some(name.as_str()),
         };
         let client = self.connect.client().await?;
         let statuses = statuses(&client, name).await?;
@@ -93,6 +110,10 @@ impl Outbox {
                 return describe(&statuses, self.connect.is_json(), out);
             }
             Command::Skip { .. } => skip(&statuses[0])?,
+            Command::Pause { .. } => (Action::Pause, "paused".to_owned()),
+            Command::Repair { dry_run, .. } => {
+                return repair(&client, &statuses[0].name, dry_run, self.connect.is_json(), out).await;
+            }
             Command::Resume { from: Some(from), .. } => from.action(),
             Command::Resume { from: None, .. } => {
                 (Action::Resume, "resumes from its stored position".to_owned())
@@ -100,20 +121,50 @@ impl Outbox {
             Command::Delete { .. } => delete(&statuses[0]),
         };
         let name = &statuses[0].name;
-        for result in client.call(Node::Any, outboxes::act(name, action)).await?.responses {
-            match (ErrorCode(result.error_code), result.error_message.as_deref()) {
-                (ErrorCode::INVALID_REQUEST, Some(why)) => return Err(Failure::new(why)),
-                (code, why) => refused(code.0, "IncrementalAlterConfigs", || format!("outbox {name}"), why)
-                    .map_err(|failure| {
-                    failure.remedy("This needs the Alter permission on the cluster.")
-                })?,
-            }
-        }
+        act(&client, name, action).await?;
         if self.connect.is_json() {
             return Ok(out.json(&json!([{ "name": name, "outcome": outcome }]))?);
         }
         Ok(out.line(format!("outbox {name} {outcome}"))?)
     }
+}
+
+async fn act(client: &Client, name: &str, action: Action) -> Result<(), Failure> {
+    for result in client.call(Node::Any, outboxes::act(name, action)).await?.responses {
+        match (ErrorCode(result.error_code), result.error_message.as_deref()) {
+            (ErrorCode::INVALID_REQUEST, Some(why)) => return Err(Failure::new(why)),
+            (code, why) => refused(code.0, "IncrementalAlterConfigs", || format!("outbox {name}"), why)
+                .map_err(|failure| failure.remedy("This needs the Alter permission on the cluster."))?,
+        }
+    }
+    Ok(())
+}
+
+async fn repair(
+    client: &Client,
+    name: &str,
+    dry_run: bool,
+    json: bool,
+    out: &mut Out,
+) -> Result<(), Failure> {
+    let response = client.call(Node::Any, outboxes::positions_of_outbox(name)).await?;
+    let positions = outboxes::positions(&response).map_err(Failure::new)?;
+    let rows = Vec::from_iter(positions.iter().filter_map(|InputPosition { group, topic, partition, offset, lost_from, .. }| {
+        Some(json!({ "group": group, "topic": topic, "partition": partition, "previous": offset, "offset": (*lost_from)? }))
+    }));
+    if rows.is_empty() {
+        say("no position is beyond the end of what was restored");
+        return if json { Ok(out.json(&json!([]))?) } else { Ok(()) };
+    } else if dry_run {
+        say("dry run: nothing was changed");
+    } else {
+        act(client, name, Action::Repair).await?;
+    }
+    out.objects(json, &["group", "topic", "partition", "previous", "offset"], &rows)?;
+    say(
+        "the database has applied the lost records between these two offsets; if their producers write them again, it applies them again",
+    );
+    Ok(())
 }
 
 impl Sql {
@@ -178,6 +229,7 @@ fn delete(status: &Status) -> (Action, String) {
         State::Unconfigured => {
             "deleted; it has no settings, so drop its slot yourself with pg_drop_replication_slot"
         }
+        _ if !status.owns_slot => "deleted; a slot that is not its own stays in place",
         _ => "deleted, and its slot dropped; you can remove its settings",
     };
     (Action::Delete, outcome.to_owned())

@@ -24,6 +24,11 @@ pub const FINDING_CODES: &[&str] = &[
     "outbox-rows-deleted",
     "outbox-unlimited-wal",
     "outbox-ignored-change",
+    "outbox-cleanup-fails",
+    "outbox-unpublished-rows",
+    "outbox-unprotected",
+    "outbox-stale-slot",
+    "outbox-input-withheld",
 ];
 
 impl Settings {

@@ -6,7 +6,7 @@ use super::key::BrokerKey;
 const PREFIX: &str = "ottla.outbox.";
 /// With the prefix `ottla_`, a name still fits into an identifier of PostgreSQL.
 const MAX_NAME_BYTES: usize = 57;
-const FORMAT: Kind = Kind::OneOf(&["raw", "json", "json-with-schema"]);
+const FORMAT: Kind = Kind::OneOf(&["raw", "json", "json-with-schema", "registry"]);
 
 const fn key(name: &'static str, kind: Kind, default: &'static str, doc: &'static str) -> BrokerKey {
     BrokerKey { name, kind, default, dynamic: false, has_effect: true, doc }
@@ -67,10 +67,22 @@ pub(super) const OUTBOX_KEYS: &[BrokerKey] = &[
     ),
     key("ottla.outbox.NAME.slot", Kind::Text, "", "the replication slot; `ottla_NAME` by default"),
     key(
+        "ottla.outbox.NAME.start",
+        Kind::OneOf(&["auto", "table", "now"]),
+        "auto",
+        "whether the first start publishes the rows in the table; `auto` does, unless another slot may have read them",
+    ),
+    key(
         "ottla.outbox.NAME.table",
         Kind::Text,
         "public.outbox",
         "the outbox table, as SCHEMA.TABLE without quotes",
+    ),
+    key(
+        "ottla.outbox.NAME.tombstones",
+        Kind::Boolean,
+        "false",
+        "whether a null or empty value becomes a tombstone in every format",
     ),
     key(
         "ottla.outbox.NAME.topic",

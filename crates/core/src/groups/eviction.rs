@@ -41,7 +41,13 @@ impl Groups {
         });
     }
 
-    pub(crate) fn member_count(&self, group_id: &str) -> u32 {
+    /// Whether there is a group with this id.
+    pub fn exists(&self, group_id: &str) -> bool {
+        self.groups.contains_key(group_id)
+    }
+
+    /// The number of members of a group.
+    pub fn member_count(&self, group_id: &str) -> u32 {
         self.groups.get(group_id).map_or(0, |group| group.listing().members.try_into().unwrap_or(u32::MAX))
     }
 

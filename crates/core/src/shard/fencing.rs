@@ -83,6 +83,9 @@ impl Shard {
             let rewinds = self.rewinds.after_recovery(self.transactions.first_unreserved_id(), &self.groups);
             store(self, rewinds)?;
         }
+        // This precedes the aborts, because their markers may take the offsets of lost records.
+        let links = self.links_after_recovery();
+        store(self, links)?;
         for abort in Vec::from_iter(self.transactions.open().map(abort_of)) {
             let records = self.records_of_abort(now, abort);
             store(self, records)?;

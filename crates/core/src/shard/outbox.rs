@@ -4,8 +4,12 @@ use super::Shard;
 use crate::effect::Effects;
 use crate::hash::offsets_partition;
 use crate::memory::Growth;
+use crate::nodes::OUTBOX_LINKS_LEVEL;
 use crate::offsets::{self, TopicOffsets};
-use crate::outboxes::{AdvanceOutbox, OutboxCommand, OutboxError, OutboxReply, id_list_bytes};
+use crate::outboxes::{
+    AdvanceOutbox, LinkInputs, OutboxChangeReply, OutboxCommand, OutboxError, OutboxReply, PauseOutbox,
+    id_list_bytes,
+};
 use crate::partitions::Partition;
 use crate::transactions::{MarkerContext, TransactionCheck, TransactionClaim, outbox_transactional_id};
 use bytes::Bytes;
@@ -15,13 +19,31 @@ use std::collections::BTreeMap;
 
 impl Shard {
     pub(super) fn step_outbox(&mut self, now: Millis, command: OutboxCommand, out: &mut Effects) {
-        let (ticket, reply) = match command {
+        match command {
             OutboxCommand::ClaimOutbox(claim, ticket) => {
-                (ticket, Ok(self.next_relay_epoch(now, &claim.name, false, out)))
+                let producer = self.next_relay_epoch(now, &claim.name, false, out);
+                out.reply(ticket, Ok(producer));
             }
-            OutboxCommand::AdvanceOutbox(advance, ticket) => (ticket, self.advance_outbox(now, advance, out)),
-        };
-        out.reply(ticket, reply);
+            OutboxCommand::AdvanceOutbox(advance, ticket) => {
+                let reply = self.advance_outbox(now, advance, out);
+                out.reply(ticket, reply);
+            }
+            OutboxCommand::PauseOutbox(PauseOutbox(paused), ticket)
+                if self.nodes.allows(OUTBOX_LINKS_LEVEL) =>
+            {
+                out.append(paused);
+                out.reply(ticket, OutboxChangeReply::Done);
+            }
+            OutboxCommand::PauseOutbox(_, ticket) => out.reply(ticket, OutboxChangeReply::Refused),
+            OutboxCommand::LinkInputs(LinkInputs { name, mut offsets }, ticket) => {
+                self.link_inputs(&name, &mut offsets, out);
+                out.reply(ticket, OutboxChangeReply::Done);
+            }
+            OutboxCommand::ChangeLink(change, ticket) => {
+                let reply = self.change_link(now, change, out);
+                out.reply(ticket, reply);
+            }
+        }
     }
 
     fn next_relay_epoch(
@@ -42,7 +64,8 @@ impl Shard {
         if (known.producer_id, known.epoch) != advance.producer || !self.has_all_batches(&advance) {
             return Err(OutboxError::Interrupted);
         }
-        let AdvanceOutbox { name, producer, offsets, mut id_lists, state, commits, .. } = advance;
+        let AdvanceOutbox { name, producer, mut offsets, mut id_lists, state, commits, .. } = advance;
+        self.link_inputs(&name, &mut offsets, out);
         if commits && known.status != TransactionStatus::Ongoing {
             debug_check!(id_lists.is_empty(), "rows were published outside a transaction");
             // The offsets come first. If the position is lost, the relay merely commits them again.
@@ -84,7 +107,7 @@ impl Shard {
         })
     }
 
-    fn relay_offsets(
+    pub(super) fn relay_offsets(
         &mut self,
         now: Millis,
         by_group: BTreeMap<String, Vec<TopicOffsets>>,

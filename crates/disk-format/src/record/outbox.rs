@@ -3,7 +3,8 @@
 use super::field::{DecodeError, Field, Reader, fields};
 use crate::span::FieldValue;
 use ottla_types::record::{
-    OutboxPhase, OutboxPosition, OutboxSource, OutboxStaged, OutboxState, OutboxUpdated, TableContent,
+    OutboxLink, OutboxLinkChanged, OutboxPaused, OutboxPhase, OutboxPosition, OutboxSource, OutboxStaged,
+    OutboxState, OutboxUpdated, TableContent,
 };
 
 /// Stores an enum as one byte.
@@ -52,6 +53,9 @@ fields! {
     OutboxState { source, timeline, publication, phase, position, horizon, table, first_id_list, recoveries }
     OutboxUpdated { name, state, ids }
     OutboxStaged { producer_id, update }
+    OutboxLink { outbox, topic_id, is_stale, recovered_ends }
+    OutboxLinkChanged { topic, group_id, link }
+    OutboxPaused { name, is_paused }
 }
 
 #[cfg(test)]
@@ -59,6 +63,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::record::generators::{any_bytes, any_producer, round_trip};
     use ottla_types::record::{LogRecord, Lsn};
+    use ottla_types::{Offset, TopicId};
     use proptest::prelude::*;
 
     fn any_state() -> impl Strategy<Value = OutboxState> {
@@ -102,6 +107,16 @@ pub(crate) mod tests {
         #[test]
         fn is_read_as_written(record in any_record()) {
             round_trip(&record)?;
+        }
+
+        #[test]
+        fn a_link_and_a_pause_are_read_as_written(name in ".{0,8}", flag in any::<bool>(), ends in any::<Option<Vec<i64>>>()) {
+            let link = ends.map(|ends| {
+                let recovered_ends = ends.into_iter().map(Offset).collect();
+                Box::new(OutboxLink { outbox: name.clone(), topic_id: TopicId([7; 16]), is_stale: flag, recovered_ends })
+            });
+            round_trip(&OutboxLinkChanged { topic: name.clone(), group_id: name.clone(), link }.into())?;
+            round_trip(&OutboxPaused { name, is_paused: flag }.into())?;
         }
     }
 }

@@ -1,9 +1,10 @@
 //! Follows a transaction that the broker has failed after a crash or a recovery, until its input is processed again.
 //!
 //! The refusal is a warning at once, because an application that exits or hangs gives no further sign. If the broker
-//! has rewound the producer's groups, it becomes a note when one of them gets offsets from the same family of ids. Otherwise, for each input
-//! partition of the id's refused transactions, a consumer must have looked up the committed offset, or a transaction
-//! must have sent the same offset again. A Fetch is no evidence, because it does not name its group.
+//! has rewound the producer's groups, it becomes a note when one of them gets offsets from the same family of ids.
+//! Otherwise, for each input partition of the id's refused transactions, a consumer must have looked up the committed
+//! offset, or a transaction must have sent the same offset again. A Fetch is no evidence, because it does not name its
+//! group.
 
 use super::{MAX_NAME_BYTES, Observer, with_producer};
 use crate::event::{Ending, InputPosition, Partition, TransactionalRequest};

@@ -10,12 +10,19 @@ use super::transactions::{self, SourceTransaction};
 use super::verify::Verification;
 use super::{Importer, topics};
 use crate::failure::ImportFailure;
-use ottla_client::{Isolation, Start};
+use ottla_admin::outboxes;
+use ottla_client::{Isolation, Node, Start};
 use ottla_core::Shard;
 use ottla_core::import::open_transactions;
+use ottla_outbox::status::State;
 use ottla_types::ProducerId;
 use ottla_types::record::ImportStage;
 use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep_until};
+
+/// The source must have no new records for this long, which reveals a producer that writes only now and then.
+const QUIET_TIME: Duration = Duration::from_secs(3);
 
 /// A transaction without a marker in a partition of the copy.
 struct OpenPartition {
@@ -27,6 +34,8 @@ struct OpenPartition {
 
 impl Importer {
     pub(super) async fn finish(&mut self, depth: Verification, force: bool) -> Result<(), ImportFailure> {
+        let quiet_until = Instant::now() + QUIET_TIME;
+        self.check_outboxes().await?;
         if let (Some(first), false) = (self.state.late_topics.first(), force) {
             let late = some_of(&self.state.late_topics);
             return Err(ImportFailure::new(format!(
@@ -43,6 +52,7 @@ impl Importer {
             self.check_essentials(force)?;
         }
         self.verify(depth).await?;
+        sleep_until(quiet_until).await;
         let client = &self.source.client;
         let listed = client.retrying("the transactional ids", || transactions::list(client)).await;
         let transactions = self.report.optional("the transactional ids", listed)?.unwrap_or_default();
@@ -85,6 +95,36 @@ impl Importer {
         self.report.aborted = open;
         self.report.active_groups = active;
         self.close().await
+    }
+
+    /// An outbox needs no client to write, and the copy's relay must find the slot exactly where this one has stopped.
+    async fn check_outboxes(&mut self) -> Result<(), ImportFailure> {
+        // Apache Kafka refuses the request.
+        let response = self.source.client.call(Node::Any, outboxes::describe()).await.ok();
+        for status in response.as_ref().and_then(outboxes::statuses).unwrap_or_default() {
+            let name = &status.name;
+            match status.state {
+                _ if status.is_held => {}
+                State::Deleted | State::Unconfigured => {}
+                State::Paused if status.is_slot_current => self.report.leave_out(
+                    format!("the outbox {name}"),
+                    format!("give the copy its settings, and run `ottla outbox resume {name} --from slot`"),
+                ),
+                State::Paused => {
+                    return Err(ImportFailure::new(format!(
+                        "the slot of the source's outbox {name} is not at its position"
+                    ))
+                    .remedy("Resume the outbox, and pause it again once it is streaming."));
+                }
+                _ => {
+                    return Err(ImportFailure::new(format!("the source's outbox {name} may still write"))
+                        .remedy(format!(
+                            "Run `ottla outbox pause {name}` on the source, and run --finish again."
+                        )));
+                }
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn check_essentials(&self, force: bool) -> Result<(), ImportFailure> {

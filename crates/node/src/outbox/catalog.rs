@@ -5,11 +5,19 @@
 use super::connection::{Connection, Values, text_at, value_at};
 use ottla_broker::outbox_database::DatabaseError;
 use ottla_outbox::Table;
-use ottla_outbox::sql::{identifier, literal, table_name};
+use ottla_outbox::sql::{GUARD_TRIGGER, identifier, literal, table_name};
 use std::sync::Arc;
 
 /// Only this order column may be missing, because the tables of Debezium's users don't have it.
 const DEFAULT_ORDER_COLUMN: &str = "seq";
+
+/// Whether row-level security may hide a row of the table `c`. One policy that allows everything prevents that.
+const HIDES_ROWS: &str = "\
+    CASE WHEN row_security_active(c.oid) THEN ( \
+        SELECT NOT coalesce(bool_and(polpermissive) AND bool_or(polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true'), false) \
+        FROM pg_policy WHERE polrelid = c.oid AND polcmd IN ('*', 'r', 'd') AND EXISTS ( \
+            SELECT FROM unnest(polroles) AS role WHERE CASE WHEN role = 0 THEN true ELSE pg_has_role(role, 'USAGE') END)) \
+    ELSE false END";
 
 /// A table, and how the publication includes it.
 struct Relation {
@@ -80,15 +88,51 @@ impl Connection {
             ..Table::default()
         };
         self.check_columns(&mut table).await?;
+        if config.deletes {
+            self.check_deletion(&mut table).await?;
+        }
         Ok(table)
     }
 
+    async fn check_deletion(&mut self, table: &mut Table) -> Result<(), DatabaseError> {
+        let query = format!(
+            "SELECT (SELECT split_part(encode(tgargs, 'escape'), '\\', 1) FROM pg_trigger \
+                     WHERE tgrelid = c.oid AND tgname = '{GUARD_TRIGGER}' AND tgenabled IN ('O', 'A')), \
+                 c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid \
+                     AND (indisreplident OR indisprimary AND c.relreplident = 'd')), \
+                 EXISTS (SELECT FROM pg_publication p WHERE pubdelete AND (puballtables \
+                     OR EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid) \
+                     OR EXISTS (SELECT FROM pg_publication_namespace WHERE pnpubid = p.oid AND pnnspid = c.relnamespace))) \
+                     AND c.relkind = 'r' \
+             FROM pg_class c WHERE oid = {}",
+            table.oid
+        );
+        let row = self.one(&query).await?;
+        let (name, deleter) = (table_name(&self.config), text_at(&row, 0));
+        table.has_guard = !deleter.is_empty();
+        require(!table.has_guard || deleter == self.config.name, || {
+            format!(
+                "only the outbox {deleter} may delete from {name}. Turn off {}, or if this outbox replaces that one, \
+                 run the SQL of `ottla outbox sql {}`",
+                self.config.key("delete"),
+                self.config.name
+            )
+        })?;
+        require(text_at(&row, 1) == "t" || text_at(&row, 2) == "f", || {
+            format!(
+                "PostgreSQL refuses to delete from {name}, because it has no replica identity. Add a primary key, or \
+                 run ALTER TABLE {name} REPLICA IDENTITY FULL"
+            )
+        })
+    }
+
     async fn relation(&mut self, schema: &str, name: &str) -> Result<Option<Relation>, DatabaseError> {
+        // A publication for all tables lists a table only to exclude it.
         let query = format!(
             "SELECT (SELECT oid FROM pg_database WHERE datname = current_database()), c.oid, c.relkind = 'p', \
                  has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), \
-                 has_table_privilege(c.oid, 'DELETE'), row_security_active(c.oid), \
-                 CASE WHEN p.puballtables THEN p.oid ELSE coalesce(s.oid, r.oid) END, \
+                 has_table_privilege(c.oid, 'DELETE'), {HIDES_ROWS}, \
+                 CASE WHEN NOT p.puballtables THEN coalesce(s.oid, r.oid) WHEN r.oid IS NULL THEN p.oid END, \
                  r.prqual IS NOT NULL OR r.prattrs IS NOT NULL, \
                  c.relkind IN ('r', 'p') AND NOT c.relispartition AND c.relpersistence = 'p' AND NOT EXISTS ( \
                      SELECT FROM pg_inherits JOIN pg_class child ON child.oid = inhrelid WHERE inhparent = c.oid \
@@ -180,7 +224,9 @@ impl Relation {
             format!("the relay's role cannot delete from {name}: grant it DELETE on the table")
         })?;
         require(!self.has_row_security, || {
-            format!("row-level security hides rows of {name} from the relay's role: give it BYPASSRLS")
+            format!(
+                "row-level security hides rows of {name} from the relay's role: give it BYPASSRLS, or a policy with USING (true)"
+            )
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use ottla_broker::outbox_database::DatabaseError;
 use ottla_outbox::OutboxConfig;
+use ottla_outbox::sql::{DELETER_SETTING, literal};
 use ottla_postgres::Address;
 use ottla_postgres::session::{DataRow, Session, SessionError, SessionOptions};
 use std::io::ErrorKind;
@@ -11,10 +12,10 @@ use std::time::Duration;
 
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// No setting of the role or the database may change the text of a value, hide a row, or end a long recovery.
+/// No setting of the role or the database may change the text of a value, or end a long recovery.
 const SESSION_SETTINGS: &str = "\
     SET standard_conforming_strings = on; SET bytea_output = hex; SET DateStyle = ISO; SET TimeZone = UTC; \
-    SET IntervalStyle = postgres; SET extra_float_digits = 3; SET lc_monetary = 'C'; SET row_security = off; \
+    SET IntervalStyle = postgres; SET extra_float_digits = 3; SET lc_monetary = 'C'; SET row_security = on; \
     SET default_transaction_isolation = 'read committed'; SET client_min_messages = warning; \
     SET lock_timeout = '2s'; SET wal_sender_timeout = '10s'; \
     SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN \
@@ -51,7 +52,9 @@ impl Connection {
             }
         })?;
         let mut connection = Connection { session, config: Arc::clone(config), server: ServerRun::default() };
-        connection.all(SESSION_SETTINGS).await?;
+        connection
+            .all(&format!("{SESSION_SETTINGS}; SET {DELETER_SETTING} = {}", literal(&config.name)))
+            .await?;
         let run = connection
             .one("SELECT current_setting('server_version_num'), pg_postmaster_start_time()")
             .await?;

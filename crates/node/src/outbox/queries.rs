@@ -4,11 +4,11 @@ use super::connection::{Connection, QUERY_TIMEOUT, classify, text_at, unexpected
 use super::table_read::{column_list, mapping};
 use ottla_broker::outbox_database::{Call, DatabaseError, Queries};
 use ottla_outbox::sql::{identifier, literal, table_name};
-use ottla_outbox::{HEARTBEAT_PREFIX, Row, Slot, SlotReport, Snapshot, Table};
+use ottla_outbox::{HEARTBEAT_PREFIX, InputOffset, Row, Slot, SlotReport, Snapshot, Table};
 use ottla_types::record::Lsn;
 
 /// Slot names are shared by all databases of a server, and by physical replication.
-const IS_OURS: &str = "database = current_database() AND plugin = 'pgoutput' AND NOT two_phase";
+pub(super) const IS_OURS: &str = "database = current_database() AND plugin = 'pgoutput' AND NOT two_phase";
 
 impl Queries for Connection {
     fn table(&mut self) -> Call<'_, Table> {
@@ -17,12 +17,14 @@ impl Queries for Connection {
 
     fn slot(&mut self) -> Call<'_, SlotReport> {
         Box::pin(async move {
-            // The column `invalidation_reason` exists from version 17 on.
+            // The columns `invalidation_reason` and `failover` exist from version 17 on.
             let query = format!(
                 "SELECT pg_current_wal_flush_lsn(), current_setting('max_slot_wal_keep_size') = '-1', \
                      slot_name IS NULL OR {IS_OURS}, \
                      wal_status <> 'lost' AND to_jsonb(s) ->> 'invalidation_reason' IS NULL, \
-                     confirmed_flush_lsn, restart_lsn, active \
+                     confirmed_flush_lsn, restart_lsn, active, to_jsonb(s) ->> 'failover', \
+                     (SELECT min(slot_name) FROM pg_replication_slots \
+                      WHERE database = current_database() AND NOT starts_with(slot_name, 'ottla_')) \
                  FROM (SELECT) AS server LEFT JOIN pg_replication_slots s ON slot_name = {}",
                 literal(&self.config.slot)
             );
@@ -45,7 +47,13 @@ impl Queries for Connection {
                 }),
                 _ => None,
             };
-            Ok(SlotReport { slot, wal_end, is_wal_unlimited: text_at(&row, 1) == "t" })
+            Ok(SlotReport {
+                slot,
+                wal_end,
+                is_wal_unlimited: text_at(&row, 1) == "t",
+                can_fail_over: text_at(&row, 7) == "true",
+                other_slot: Some(text_at(&row, 8).to_owned()).filter(|name| !name.is_empty()),
+            })
         })
     }
 
@@ -54,6 +62,11 @@ impl Queries for Connection {
         let query = format!(
             "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = {slot} AND {IS_OURS}"
         );
+        Box::pin(async move { self.all(&query).await.map(drop) })
+    }
+
+    fn advance_slot(&mut self, to: Lsn) -> Call<'_, ()> {
+        let query = format!("SELECT pg_replication_slot_advance({}, '{to}')", literal(&self.config.slot));
         Box::pin(async move { self.all(&query).await.map(drop) })
     }
 
@@ -87,6 +100,49 @@ impl Queries for Connection {
             Vec::from_iter(ids.iter().map(|id| literal(id))).join(",")
         );
         Box::pin(async move { value_at(&self.one(&query).await?, 0) })
+    }
+
+    fn any_id(&mut self, before: Option<u32>) -> Call<'_, Option<String>> {
+        let test = before.map_or_else(|| "true".to_owned(), |xid| format!("age(xmin) > age('{xid}'::xid)"));
+        let (id, table) = (identifier(&self.config.id_column), table_name(&self.config));
+        let query = format!("SELECT left({id}::text, 200) FROM {table} WHERE {test} LIMIT 1");
+        Box::pin(async move { Ok(self.all(&query).await?.pop().and_then(|mut row| row.pop())) })
+    }
+
+    fn positions(&mut self) -> Call<'_, Vec<InputOffset>> {
+        Box::pin(async {
+            if text_at(&self.one("SELECT to_regclass('ottla.offsets')").await?, 0).is_empty() {
+                return Ok(Vec::new());
+            }
+            let rows =
+                self.all(&format!("SELECT {} FROM ottla.offsets", InputOffset::COLUMNS.join(", "))).await?;
+            let parse = |row| InputOffset::parse([0, 1, 2, 3].map(|index| Some(text_at(row, index))));
+            Ok(rows.iter().filter_map(parse).collect())
+        })
+    }
+
+    fn store_positions(&mut self, positions: Vec<InputOffset>) -> Call<'_, ()> {
+        let values = positions.iter().map(|InputOffset { group, topic, partition, offset }| {
+            format!("({}, {}, {partition}, {offset})", literal(group), literal(topic))
+        });
+        let query = format!(
+            "INSERT INTO ottla.offsets ({}) VALUES {} \
+             ON CONFLICT (group_id, topic, partition) DO UPDATE SET next_offset = excluded.next_offset",
+            InputOffset::COLUMNS.join(", "),
+            Vec::from_iter(values).join(",")
+        );
+        Box::pin(async move { self.all(&query).await.map(drop) })
+    }
+
+    fn delete_positions(&mut self, positions: Vec<InputOffset>) -> Call<'_, ()> {
+        let keys = positions
+            .iter()
+            .map(|one| format!("({}, {}, {})", literal(&one.group), literal(&one.topic), one.partition));
+        let query = format!(
+            "DELETE FROM ottla.offsets WHERE (group_id, topic, partition) IN (VALUES {})",
+            Vec::from_iter(keys).join(",")
+        );
+        Box::pin(async move { self.all(&query).await.map(drop) })
     }
 
     fn row<'a>(&'a mut self, table: &'a Table, id: &'a str) -> Call<'a, Option<Row>> {

@@ -59,6 +59,14 @@ impl Replication for Connection {
     ) -> Call<'static, Box<dyn Feed>> {
         Box::pin(async move {
             self.all("SET lock_timeout = 0").await?;
+            // The slot may have been adopted, or may be older than the server's version.
+            if self.server.version >= FAILOVER_SLOTS_VERSION {
+                self.all(&format!(
+                    "ALTER_REPLICATION_SLOT {} (FAILOVER true)",
+                    identifier(&self.config.slot)
+                ))
+                .await?;
+            }
             let Connection { session, config, .. } = *self;
             let command = format!(
                 "START_REPLICATION SLOT {} LOGICAL 0/0 (proto_version '1', messages 'true', publication_names {})",

@@ -136,12 +136,17 @@ fn write_outbox(storage: &Storage, program: &Program) {
 
 /// This comes before the players' state, because the start that holds an outbox also fences the clients.
 fn write_held_outbox(storage: &Storage, program: &Program) {
-    stream_outbox(storage, program, "staged", &["publication=ottla_shop", "topic=staged"]);
+    let server = stream_outbox(storage, program, "staged", &["publication=ottla_shop", "topic=staged"]);
+    let configs = [json!({"name": "action", "value": r#""pause""#})];
+    let pause = json!({"resources": [{"resourceType": 112, "resourceName": "staged", "configs": configs}]});
+    let response = Session::log_in(&server).call("IncrementalAlterConfigs", 1, &pause);
+    assert_eq!(response["responses"][0]["errorCode"], 0, "{response}");
+    drop(server);
     std::fs::write(Path::new(storage.path()).join("copied"), "").unwrap();
     drop(storage.serve(program, &[]));
 }
 
-fn stream_outbox(storage: &Storage, program: &Program, name: &str, settings: &[&str]) {
+fn stream_outbox(storage: &Storage, program: &Program, name: &str, settings: &[&str]) -> Server {
     let Ok(url) = std::env::var("OUTBOX_URL") else {
         panic!("CONTRIBUTING.md has the command that starts the database")
     };
@@ -152,6 +157,7 @@ fn stream_outbox(storage: &Storage, program: &Program, name: &str, settings: &[&
     wait_for("the outbox", || {
         server.metric(&format!(r#"ottla_outbox_state{{outbox="{name}",state="streaming"}}"#)) == Some(1.0)
     });
+    server
 }
 
 /// A permit needs a witness, so only a bucket has one.

@@ -74,6 +74,11 @@ impl LogReader {
         archived.or_else(|| self.core.bundler().map(|bundler| bundler.end())).map(LogPosition)
     }
 
+    /// Copies everything that is durable to the bucket now, and not at the next interval. It blocks.
+    pub fn update_copy(&self) -> io::Result<()> {
+        self.core.update_bucket().map_err(io::Error::other)
+    }
+
     /// The durable log bytes that exist only in the WAL. `None` unless this node is a leader with a WAL.
     pub fn wal_lag(&self) -> Option<u64> {
         self.core.bundler().map(|bundler| self.core.durable().saturating_sub(bundler.end()))

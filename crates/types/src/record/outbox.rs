@@ -1,16 +1,53 @@
 //! The records of outboxes: how far each table in PostgreSQL has been relayed.
 
-use crate::ProducerId;
+use crate::{Offset, ProducerId, TopicId};
 use bytes::Bytes;
 use std::fmt::{self, Display};
 
-/// A record of an outbox. Both kinds are also snapshot rows.
+/// A record of an outbox. All kinds are also snapshot rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OutboxRecord {
     /// A change that takes effect at once.
     Updated(OutboxUpdated),
     /// A change that takes effect if its transaction commits.
     Staged(OutboxStaged),
+    /// A group begins or ceases to keep its positions in an outbox's database.
+    LinkChanged(OutboxLinkChanged),
+    /// The operator has paused or resumed an outbox.
+    Paused(OutboxPaused),
+}
+
+/// The new link of a group and one of its input topics.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutboxLinkChanged {
+    /// The name of the topic. Like the rows of `ottla.offsets`, a link outlives the topic.
+    pub topic: String,
+    /// The group.
+    pub group_id: String,
+    /// None removes the link.
+    pub link: Option<Box<OutboxLink>>,
+}
+
+/// Says that a database has the authority over a group's positions in a topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutboxLink {
+    /// The outbox that relays them.
+    pub outbox: String,
+    /// The topic that they refer to.
+    pub topic_id: TopicId,
+    /// Whether they may have gone back, so that the group and its members may be ahead of them.
+    pub is_stale: bool,
+    /// The end of each partition when the log was found to lack records. Empty once no position is beyond it.
+    pub recovered_ends: Vec<Offset>,
+}
+
+/// Whether an outbox is paused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutboxPaused {
+    /// The name of the outbox.
+    pub name: String,
+    /// False once it is resumed.
+    pub is_paused: bool,
 }
 
 /// The new state of an outbox.

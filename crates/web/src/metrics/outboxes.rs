@@ -16,7 +16,7 @@ pub(super) fn write(outboxes: &[Status], encoder: &mut MetricsEncoder<'_>) -> fm
     encoder.gauges("ottla_outbox_state", "1 for the current state of each outbox", states)?;
     encoder.gauges(
         "ottla_outbox_lag_seconds",
-        "Age of the oldest database transaction that has arrived and is not published",
+        "How long a committed row may have been waiting to be published",
         series(outboxes, |outbox| Some(outbox.lag_ms as f64 / 1000.0)),
     )?;
     encoder.gauges(

@@ -1,10 +1,12 @@
 //! The relay's connections to the model. A call may fail before or after it has taken effect.
 
-use super::model::{Commit, Model, ModelSlot, lsn};
+use super::model::{Commit, GROUP, Model, ModelSlot, TOPIC, lsn};
 use crate::lock::hold;
 use crate::plan::ms;
-use ottla_broker::outbox_database::{Call, Connections, Database, DatabaseError, Feed, Queries, Replication};
-use ottla_outbox::{Event, OutboxConfig, Row, ServerHistory, Slot, SlotReport, Snapshot, Table};
+use ottla_broker::outbox_database::{
+    Call, Connections, Database, DatabaseError, Feed, OtherServer, OtherServers, Queries, Replication,
+};
+use ottla_outbox::{Event, InputOffset, OutboxConfig, Row, ServerHistory, Slot, SlotReport, Snapshot, Table};
 use ottla_types::record::Lsn;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
@@ -64,7 +66,8 @@ impl Database for Server {
                 history: history.await?,
                 replication: connection.clone(),
                 control: connection.clone(),
-                cleanup: connection,
+                cleanup: connection.clone(),
+                other_servers: connection,
             })
         })
     }
@@ -100,6 +103,13 @@ impl Connection {
     }
 }
 
+/// A former primary of the model never keeps running.
+impl OtherServers for Connection {
+    fn survey(&self) -> Call<'_, Vec<OtherServer>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
 impl Queries for Connection {
     fn table(&mut self) -> Call<'_, Table> {
         Box::pin(
@@ -110,12 +120,21 @@ impl Queries for Connection {
     fn slot(&mut self) -> Call<'_, SlotReport> {
         Box::pin(self.call(|model| {
             let slot = model.slot.as_ref().map(|slot| Slot { confirmed: slot.confirmed, ..Slot::default() });
-            Ok(SlotReport { slot, wal_end: lsn(model.wal.len()), is_wal_unlimited: false })
+            Ok(SlotReport { slot, wal_end: lsn(model.wal.len()), ..SlotReport::default() })
         }))
     }
 
     fn drop_slot(&mut self) -> Call<'_, ()> {
         Box::pin(self.call(|model| check_slot_is_free(model).map(|()| model.slot = None)))
+    }
+
+    fn advance_slot(&mut self, to: Lsn) -> Call<'_, ()> {
+        Box::pin(self.call(move |model| {
+            check_slot_is_free(model)?;
+            let slot = model.slot.as_mut().ok_or_else(broken)?;
+            slot.confirmed = slot.confirmed.max(to);
+            Ok(())
+        }))
     }
 
     fn snapshot(&mut self) -> Call<'_, Snapshot> {
@@ -152,6 +171,28 @@ impl Queries for Connection {
             let (count, commits) = self.call(deletion).await?;
             self.await_standby(commits).await.map(|()| count)
         })
+    }
+
+    fn any_id(&mut self, before: Option<u32>) -> Call<'_, Option<String>> {
+        let is_older = move |xid: u32| before.is_none_or(|before| xid.wrapping_sub(before).cast_signed() < 0);
+        Box::pin(self.call(move |model| {
+            let mut rows = model.table(model.visible).into_iter();
+            Ok(rows.find(|(_, commit)| is_older(commit.xid)).map(|(id, _)| id.to_string()))
+        }))
+    }
+
+    fn positions(&mut self) -> Call<'_, Vec<InputOffset>> {
+        let row =
+            |offset| InputOffset { group: GROUP.to_owned(), topic: TOPIC.to_owned(), partition: 0, offset };
+        Box::pin(self.call(move |model| Ok(model.offset().map(row).into_iter().collect())))
+    }
+
+    fn store_positions(&mut self, _: Vec<InputOffset>) -> Call<'_, ()> {
+        unreachable!("no operator of the simulation moves a position")
+    }
+
+    fn delete_positions(&mut self, _: Vec<InputOffset>) -> Call<'_, ()> {
+        unreachable!("no operator of the simulation deletes the input")
     }
 
     fn row<'a>(&'a mut self, _: &'a Table, id: &'a str) -> Call<'a, Option<Row>> {

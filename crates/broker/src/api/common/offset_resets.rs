@@ -4,6 +4,7 @@
 //! two requests look the same. But such a consumer commits often and only moves forwards. So a commit is logged if it
 //! moves an offset backwards, or if it does not continue a series of commits on its connection.
 
+use super::linked_groups::LinkedChange;
 use crate::context::Context;
 use crate::host::HostError;
 use crate::security::audit;
@@ -30,12 +31,13 @@ struct Move {
 }
 
 impl OffsetReset {
-    /// Submits a commit with the first poll. Returns its results, and the offsets that it has replaced.
+    /// Submits a commit with the first poll, unless a database must take it first. Returns its results, or why the
+    /// database has not, and the offsets that it has replaced.
     pub(crate) async fn submit(
         ctx: &Context,
         session: &Session,
-        commit: CommitOffsets,
-    ) -> Result<(CommitOffsetsReply, OffsetReset), HostError> {
+        mut commit: CommitOffsets,
+    ) -> Result<(Result<CommitOffsetsReply, String>, OffsetReset), HostError> {
         let continues_series = session.continues_commits(&commit.member.group_id);
         let author = session.author();
         let make = move |shard: &Shard| {
@@ -43,9 +45,23 @@ impl OffsetReset {
                 commit.topics.iter().map(|topic| TopicMoves::of(shard, &commit.member.group_id, topic));
             let reset = OffsetReset(topics.collect());
             let is_progress = continues_series && reset.moves_forward();
-            (Attributed { author: (!is_progress).then_some(author), command: commit }, reset)
+            let linked = if is_progress { None } else { LinkedChange::of_reset(shard, &commit) };
+            let postponed = linked.map(|change| {
+                let whole = commit.clone();
+                commit.topics.clear();
+                Box::new((change, whole))
+            });
+            (Attributed { author: (!is_progress).then_some(author), command: commit }, (reset, postponed))
         };
-        ctx.host.submit_with(make).await
+        let (results, (reset, postponed)) = ctx.host.submit_with(make).await?;
+        let Some((change, commit)) = postponed.map(|postponed| *postponed) else {
+            return Ok((Ok(results), reset));
+        };
+        let results = match change.carry_along(ctx).await? {
+            Ok(()) => Ok(ctx.host.submit(session.attributed(commit)).await?),
+            Err(why) => Err(why),
+        };
+        Ok((results, reset))
     }
 
     fn moves_forward(&self) -> bool {

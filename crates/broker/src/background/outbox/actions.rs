@@ -1,12 +1,14 @@
 //! What an operator can tell a relay. Each action changes the state, from which the next attempt starts as usual.
 
-use super::attempt::drop_slot;
 use super::cleaner::await_recoverable;
 use super::halt::Halt;
 use super::relay::Relay;
+use super::slot::drop_slot;
+use crate::outbox_positions;
+use ottla_core::outboxes::{OutboxChangeReply, PauseOutbox};
 use ottla_outbox::status::{Action, State};
-use ottla_outbox::{id_list, start};
-use ottla_types::record::{OutboxPhase, OutboxState};
+use ottla_outbox::{Inspection, Table, id_list, start};
+use ottla_types::record::{OutboxPaused, OutboxPhase, OutboxState};
 
 impl Relay {
     pub(super) async fn act(&mut self, action: Action) -> Result<(), Halt> {
@@ -18,30 +20,99 @@ impl Relay {
                 }
                 self.skipped = self.refused;
             }
-            Action::Resume if !self.is_held() => {
-                return Err(Halt::stopped("the outbox is not held, so say where to continue with --from"));
+            Action::Pause if self.is_held() => {
+                return Err(Halt::stopped("a held outbox publishes nothing anyway"));
             }
+            Action::Pause => self.pause().await?,
+            Action::Repair => outbox_positions::repair(&self.reporter.ctx, &self.config.name).await?,
+            Action::Resume if !self.is_held() && !self.is_paused().await? => {
+                return Err(Halt::stopped(
+                    "the outbox is neither paused nor held, so say where to continue with --from",
+                ));
+            }
+            Action::Resume if !self.is_held() => self.set_paused(false).await?,
             Action::Resume | Action::ResumeFromTable | Action::ResumeFromSlot | Action::ResumeFromNow => {
-                self.resume(action).await?
+                self.resume(action).await?;
+                self.set_paused(false).await?;
             }
             Action::Delete if self.is_held() => self.publisher.forget().await?,
             Action::Delete => self.delete().await?,
         }
-        self.reporter.behind(None);
-        self.reporter.enter(State::Starting, None);
+        match action {
+            Action::Pause => self.reporter.halted(&self.stay_paused().await),
+            _ => self.reporter.enter(State::Starting, None),
+        }
+        Ok(())
+    }
+
+    async fn set_paused(&self, is_paused: bool) -> Result<(), Halt> {
+        if self.is_paused().await? == is_paused {
+            return Ok(());
+        }
+        let command = PauseOutbox(OutboxPaused { name: self.config.name.clone(), is_paused });
+        match self.reporter.ctx.host.submit(command).await? {
+            OutboxChangeReply::Done => Ok(()),
+            OutboxChangeReply::Refused => {
+                Err(Halt::stopped("raise the cluster's level first: see `ottla cluster level`"))
+            }
+        }
+    }
+
+    /// Also leaves the slot and the table ready for another broker.
+    async fn pause(&mut self) -> Result<(), Halt> {
+        // In any other state, the slot has not shown that the database has the stored position.
+        let is_verified =
+            matches!(self.reporter.update(|status| status.state), State::Streaming | State::Blocked)
+                && self
+                    .publisher
+                    .stored
+                    .as_ref()
+                    .is_some_and(|stored| stored.phase == OutboxPhase::Streaming);
+        self.set_paused(true).await?;
+        if !is_verified {
+            return Ok(());
+        }
+        let settle = async {
+            let mut connections = self.connect().await?;
+            let found = self.inspect(&mut connections).await?;
+            let is_unchanged = self.publisher.stored.as_ref().is_some_and(|stored| {
+                start::decide(&self.config, Some(stored), &found)
+                    .is_ok_and(|state| state.phase == OutboxPhase::Streaming)
+            });
+            if is_unchanged { self.cleaner(connections.cleanup).await?.finish().await } else { Ok(()) }
+        };
+        if let Err(halt) = settle.await {
+            tracing::warn!(outbox = self.config.name, %halt, "the slot of the paused outbox is behind its position");
+        }
         Ok(())
     }
 
     async fn resume(&mut self, action: Action) -> Result<(), Halt> {
         let mut connections = self.connect().await?;
         let found = self.inspect(&mut connections).await?;
+        if action == Action::ResumeFromTable
+            && let Some(stored) =
+                self.publisher.stored.clone().filter(|stored| start::has_former_table(stored, &found))
+        {
+            self.drain_former_table(&found, stored).await.map_err(|halt| {
+                Halt::stopped(format!(
+                    "the slot may have rows of the former table, which cannot be published: {halt}. To continue without \
+                     them, drop the slot"
+                ))
+            })?;
+        }
         let released = |stored: OutboxState| OutboxState { phase: stored.phase.released(), ..stored };
         let stored = self.publisher.stored.clone().map(released);
         let stored = stored.as_ref();
-        let owns_slot = !self.is_held() && stored.is_some_and(|stored| stored.phase != OutboxPhase::Deleted);
+        let has_position = stored.is_some_and(|stored| stored.phase != OutboxPhase::Deleted);
         let slot_is = |how| Halt::stopped(format!("the slot {:?} is {how}", self.config.slot));
-        if !owns_slot && found.slot.is_some_and(|slot| slot.is_active) {
+        if (self.is_held() || !has_position) && found.slot.is_some_and(|slot| slot.is_active) {
             return Err(slot_is("in use: stop its client first"));
+        }
+        if !has_position && found.slot.is_some() && action != Action::ResumeFromSlot {
+            return Err(slot_is(
+                "not this outbox's own, and may have unpublished rows: resume from it, or drop it yourself",
+            ));
         }
         if let (Action::Resume, Some(stored)) = (action, stored) {
             return self.publisher.store(stored).await;
@@ -55,9 +126,7 @@ impl Relay {
             }
             Action::ResumeFromNow => {
                 drop_slot(&mut *connections.control).await?;
-                let (start, _) = self.create_slot(connections.replication, found.table.clone()).await?;
-                connections.control.heartbeat().await?;
-                start::from_slot(stored, &found, start)
+                self.state_from_now(connections, stored, &found).await?
             }
             _ => start::from_table(&self.config, stored, &found),
         };
@@ -76,16 +145,21 @@ impl Relay {
 
     async fn delete(&mut self) -> Result<(), Halt> {
         let mut connections = self.connect().await?;
+        let Some(stored) = self.publisher.stored.clone() else { return self.publisher.forget().await };
+        let slot = connections.control.slot().await?.slot;
         // The table may already be gone.
-        let found = self.inspect(&mut connections).await.ok();
-        let stored = self.publisher.stored.as_ref();
-        if self.config.deletes
-            && stored.zip(found).is_some_and(|(stored, found)| start::check_source(stored, &found).is_ok())
-        {
+        let former_table = Table { database: stored.source.database, ..Table::default() };
+        let table = connections.control.table().await.unwrap_or(former_table);
+        let found = Inspection { history: connections.history, table, slot, earlier_reader: None };
+        if self.config.deletes && start::check_source(&stored, &found).is_ok() {
             self.cleaner(connections.cleanup).await?.clean().await?;
         }
         self.publisher.forget().await?;
-        await_recoverable(&self.reporter.ctx).await?;
-        Ok(drop_slot(&mut *connections.control).await?)
+        self.reporter.update(|status| status.owns_slot = start::owns_slot(&stored, &found));
+        if start::owns_slot(&stored, &found) {
+            await_recoverable(&self.reporter.ctx).await?;
+            drop_slot(&mut *connections.control).await?;
+        }
+        Ok(())
     }
 }

@@ -1,23 +1,23 @@
 //! One attempt of a relay: it connects, decides how to start, and then streams or recovers until something changes.
 
+use super::checkup::check_sole_deleter;
 use super::cleaner::{Cleaner, await_recoverable};
 use super::halt::Halt;
 use super::pump::Pump;
 use super::relay::Relay;
-use crate::outbox_database::{Connections, DatabaseError, Feed, Queries};
+use super::slot::drop_slot;
+use crate::outbox_database::{Connections, Feed, Queries, Replication};
+use crate::outbox_positions::{links_of_outbox, mark_as_stale};
 use ottla_doctor::Code;
 use ottla_outbox::start::{self, Stop};
 use ottla_outbox::status::State;
-use ottla_outbox::{Backlog, Divergence, Table};
+use ottla_outbox::{Backlog, Divergence, FirstStart, Inspection, Table};
 use ottla_types::record::{OutboxPhase, OutboxState};
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::sleep;
+use tokio::sync::watch;
 
 /// The most memory for rows that are not published yet. It also bounds a Kafka transaction of several whole ones.
 const MAX_BACKLOG_BYTES: u64 = 4 << 20;
-/// The server takes a moment to notice that our own connection has left the slot.
-const SLOT_RELEASE_PAUSES_MS: [u64; 4] = [20, 100, 500, 2000];
 
 impl Relay {
     /// Returns without an error if the next attempt should follow at once.
@@ -37,12 +37,20 @@ impl Relay {
                 self.config.name
             )));
         }
+        if self.is_paused().await? {
+            return Err(self.stay_paused().await);
+        }
         let mut connections = self.connect().await?;
         let found = self.inspect(&mut connections).await?;
         let mut state = match start::decide(&self.config, self.publisher.stored.as_ref(), &found) {
             Ok(state) => state,
-            Err(stop) => return self.stop(stop).await,
+            Err(stop) => return self.stop(stop, &found).await,
         };
+        check_sole_deleter(&self.reporter, &self.config, &state).await?;
+        if self.publisher.stored.is_none() && self.config.first_start == FirstStart::Now {
+            let state = self.state_from_now(connections, None, &found).await?;
+            return self.publisher.store(&state).await;
+        }
         if !self.config.deletes {
             state.first_id_list = self.publisher.id_lists_end().await?;
         }
@@ -52,20 +60,51 @@ impl Relay {
             } else {
                 "The slot was missing or invalidated"
             };
-            self.reporter
-                .find(Code::OutboxRecovered, format!("{cause} after the position {}.", state.position.lsn));
+            let claim = if found.table.has_guard {
+                "The table has a guard against deletions"
+            } else {
+                "If anything else has deleted from the table since, those rows are lost"
+            };
+            let evidence = format!("{cause} after the position {}. {claim}.", state.position.lsn);
+            self.reporter.find(Code::OutboxRecovered, evidence);
         }
         match state.phase {
             OutboxPhase::Recovering => self.recover(connections, found.table, state).await,
-            _ => self.stream(connections, found.table, state).await,
+            _ => self.stream(connections, &found, state).await,
         }
     }
 
-    async fn stop(&mut self, stop: Stop) -> Result<(), Halt> {
+    /// The slot retains WAL meanwhile, so the relay keeps looking at it.
+    pub(super) async fn stay_paused(&self) -> Halt {
+        let look = async { self.inspect(&mut self.connect().await?).await };
+        if look.await.is_err() {
+            self.reporter.update(|status| status.is_slot_current = false);
+        }
+        Halt::Pause(State::Paused, format!("continue with `ottla outbox resume {}`", self.config.name))
+    }
+
+    async fn stop<T>(&mut self, stop: Stop, found: &Inspection) -> Result<T, Halt> {
+        if stop.has_gone_back() {
+            for input in links_of_outbox(&self.reporter.ctx, &self.config.name).await? {
+                mark_as_stale(&self.reporter.ctx, &input).await?;
+            }
+        }
         if let (Stop::Diverged, Some(stored)) = (stop, self.publisher.stored.clone()) {
             self.publisher.store(&OutboxState { phase: OutboxPhase::Diverged, ..stored }).await?;
         }
-        Err(Halt::stopped(stop.explain(&self.config)))
+        Err(Halt::stopped(stop.explain(&self.config, found)))
+    }
+
+    /// Creates the slot, and returns the state that leaves out the rows in the table.
+    pub(super) async fn state_from_now(
+        &mut self,
+        mut connections: Connections,
+        stored: Option<&OutboxState>,
+        found: &Inspection,
+    ) -> Result<OutboxState, Halt> {
+        let (start, _) = self.create_slot(connections.replication, found.table.clone()).await?;
+        connections.control.heartbeat().await?;
+        Ok(start::from_slot(stored, found, start))
     }
 
     pub(super) async fn cleaner(&self, queries: Box<dyn Queries>) -> Result<Cleaner, Halt> {
@@ -80,27 +119,56 @@ impl Relay {
     async fn stream(
         &mut self,
         connections: Connections,
-        table: Table,
+        found: &Inspection,
         state: OutboxState,
     ) -> Result<(), Halt> {
-        let Connections { replication, mut control, cleanup, .. } = connections;
+        let Connections { replication, mut control, cleanup, other_servers, .. } = connections;
         let cleaner = self.cleaner(cleanup).await?;
-        let mut feed = replication.stream(table.clone(), cleaner.confirmed.subscribe()).await?;
+        let confirmed = cleaner.confirmed.subscribe();
+        let (feed, backlog) = self.open_slot(replication, &mut *control, confirmed, found, &state).await?;
+        self.publisher.store(&state).await?;
+        let pump = Pump::new(self, control, found.table.clone(), state, Arc::clone(&cleaner.cleanup));
+        pump.run(feed, backlog, cleaner, other_servers).await
+    }
+
+    /// Publishes the rows that the slot still has for the table of `stored`, which was replaced.
+    pub(super) async fn drain_former_table(
+        &mut self,
+        found: &Inspection,
+        stored: OutboxState,
+    ) -> Result<(), Halt> {
+        let Connections { replication, mut control, .. } = self.connect().await?;
+        let former =
+            Inspection { table: Table { oid: stored.source.table, ..found.table.clone() }, ..found.clone() };
+        let (_, nothing_confirmed) = watch::channel(0);
+        let (feed, backlog) =
+            self.open_slot(replication, &mut *control, nothing_confirmed, &former, &stored).await?;
+        Pump::new(self, control, former.table, stored, Arc::default()).drain(feed, backlog).await
+    }
+
+    /// Acquires the slot, and reads up to the position of `state`.
+    async fn open_slot(
+        &mut self,
+        replication: Box<dyn Replication>,
+        control: &mut dyn Queries,
+        confirmed: watch::Receiver<u64>,
+        found: &Inspection,
+        state: &OutboxState,
+    ) -> Result<(Box<dyn Feed>, Backlog), Halt> {
+        let mut feed = replication.stream(found.table.clone(), confirmed).await?;
         // Until we held the slot, another client could move it.
         let slot = control.slot().await?.slot.ok_or_else(|| Halt::waiting("the slot was invalidated"))?;
         if slot.confirmed > state.position.lsn {
-            return self.stop(Stop::SlotAhead).await;
+            return self.stop(Stop::SlotAhead, found).await;
         }
         // A primary that has restarted shows commits that its standby may not have yet.
         control.heartbeat().await?;
         let mut backlog =
             Backlog::of_slot(self.max_backlog_bytes(), slot.confirmed, state.position, self.skipped);
         if reach_position(&mut *feed, &mut backlog).await?.is_err() {
-            return self.stop(Stop::Diverged).await;
+            return self.stop(Stop::Diverged, found).await;
         }
-        self.publisher.store(&state).await?;
-        let pump = Pump::new(self, control, table, state, Arc::clone(&cleaner.cleanup));
-        pump.run(feed, backlog, cleaner).await
+        Ok((feed, backlog))
     }
 
     async fn recover(
@@ -109,14 +177,14 @@ impl Relay {
         table: Table,
         mut state: OutboxState,
     ) -> Result<(), Halt> {
-        let Connections { replication, mut control, cleanup, .. } = connections;
+        let Connections { replication, mut control, cleanup, other_servers, .. } = connections;
         self.publisher.store(&state).await?;
         // Without the phase, a broker would take the new slot for one that something else has advanced.
         await_recoverable(&self.reporter.ctx).await?;
         let mut cleaner = self.cleaner(cleanup).await?;
         if !cleaner.clean().await? {
             return Err(Halt::waiting(
-                "published rows must be deleted before a recovery, but they are locked",
+                "published rows must be deleted before a recovery, but they are locked, or the deletion fails",
             ));
         }
         drop_slot(&mut *control).await?;
@@ -124,7 +192,7 @@ impl Relay {
         state.horizon = control.heartbeat().await?;
         let backlog = Backlog::of_table(self.max_backlog_bytes(), self.config.deletes);
         let pump = Pump::new(self, control, table, state, Arc::clone(&cleaner.cleanup));
-        pump.run(feed, backlog, cleaner).await
+        pump.run(feed, backlog, cleaner, other_servers).await
     }
 }
 
@@ -137,14 +205,4 @@ async fn reach_position(feed: &mut dyn Feed, backlog: &mut Backlog) -> Result<Re
         tokio::task::yield_now().await;
     }
     Ok(Ok(()))
-}
-
-pub(super) async fn drop_slot(queries: &mut dyn Queries) -> Result<(), DatabaseError> {
-    for pause in SLOT_RELEASE_PAUSES_MS {
-        match queries.drop_slot().await {
-            Err(DatabaseError::Busy(_)) => sleep(Duration::from_millis(pause)).await,
-            outcome => return outcome,
-        }
-    }
-    queries.drop_slot().await
 }

@@ -1,11 +1,13 @@
 //! Turns rows into batches that have passed every check of a Produce. Nothing is appended until all of them have.
 
+use super::encoding::{self, Encoded};
 use super::halt::{Halt, Refusal, Subject};
 use crate::api::{OwnBatchError, check_own_batch};
 use crate::background::topic_io::{Appender, size};
 use crate::context::{Context, random_topic_id};
 use crate::security::authorizer::{Resource, Rights};
 use crate::security::caller::Caller;
+use crate::work::{self, AnswerCharge, Pool};
 use ottla_core::catalog::{CreateTopics, NewTopic, TopicRef, check_name, is_internal};
 use ottla_core::partitions::ProduceBatch;
 use ottla_outbox::{OutboxConfig, Record, Row, Transaction};
@@ -46,12 +48,13 @@ pub(super) struct Batcher<'a> {
     pub(super) sequences: &'a BTreeMap<TopicPartition, i32>,
 }
 
-impl<'a> Batcher<'a> {
+impl Batcher<'_> {
     /// Also returns the new last sequence numbers.
     pub(super) async fn build(&self) -> Result<(Waves, BTreeMap<TopicPartition, i32>), Halt> {
         let mut waves = Waves::new();
         let mut sequences = self.sequences.clone();
-        for (at, entries) in self.route().await? {
+        let encoded = self.encode().await?;
+        for (at, entries) in self.route(&encoded).await? {
             let mut rest = &entries[..];
             let mut wave = 0;
             while !rest.is_empty() {
@@ -74,12 +77,27 @@ impl<'a> Batcher<'a> {
             .into()
     }
 
-    async fn route(&self) -> Result<BTreeMap<TopicPartition, Vec<Entry<'a>>>, Halt> {
+    /// The record of each row, or none at all if the rows' own need no schema.
+    async fn encode(&self) -> Result<Vec<Encoded>, Halt> {
+        if !encoding::uses_registry(self.config) {
+            return Ok(Vec::new());
+        }
+        let rows = self.transactions.iter().flat_map(|transaction| &transaction.rows);
+        let records = rows.map(|row| row.record.clone()).collect();
+        encoding::encode(self.ctx, self.config, records).await
+    }
+
+    async fn route<'a>(
+        &'a self,
+        encoded: &'a [Encoded],
+    ) -> Result<BTreeMap<TopicPartition, Vec<Entry<'a>>>, Halt> {
+        let mut encoded = encoded.iter();
         let mut topics = BTreeMap::new();
         let mut routes = BTreeMap::<_, Vec<_>>::new();
         for (index, transaction) in self.transactions.iter().enumerate() {
             for row in &transaction.rows {
-                let record = row.record.as_ref().map_err(|why| self.refusal(index, row, why.clone()))?;
+                let record = encoded.next().unwrap_or(&row.record);
+                let record = record.as_ref().map_err(|why| self.refusal(index, row, why.clone()))?;
                 if !topics.contains_key(&record.topic) {
                     let topic =
                         self.topic(&record.topic).await?.map_err(|why| self.refusal(index, row, why))?;
@@ -156,14 +174,19 @@ impl<'a> Batcher<'a> {
         sequence: i32,
         entries: &[Entry<'_>],
     ) -> Result<ProduceBatch, Halt> {
-        // A blocked relay checks its row again and again, so an oversized one is not even copied.
         let Entry { transaction, row, record } = entries[0];
-        let limit = self.ctx.host.settings().batch_rule(&TopicRef::Id(at.topic)).max_bytes;
-        if let Some(bytes) =
-            record.value.as_ref().map(|value| value.len()).filter(|bytes| *bytes as i64 > limit)
-        {
+        let rule = self.ctx.host.settings().batch_rule(&TopicRef::Id(at.topic));
+        // Every consumer can read gzip.
+        let codec = rule.compression.map_or(Compression::Gzip, |(codec, _)| codec);
+        let (setting, limit) = match codec {
+            Compression::None => ("max.message.bytes", rule.max_bytes.unsigned_abs() as usize),
+            _ => ("the limit before compression", rule.max_decompressed),
+        };
+        // A blocked relay checks its row again and again, so a hopeless one is not even copied.
+        let value_bytes = record.value.as_ref().map_or(0, |value| value.len());
+        if value_bytes > limit {
             let why = format!(
-                "in the topic {}, max.message.bytes is {limit}, but the value has {bytes}",
+                "in the topic {}, {setting} is {limit}, but the value has {value_bytes}",
                 record.topic
             );
             return Err(self.refusal(transaction, row, why));
@@ -172,8 +195,9 @@ impl<'a> Batcher<'a> {
         let max_bytes = Appender::new(self.ctx, at).max_bytes / 8 * 7;
         let timestamp = self.ctx.host.live().now().0;
         let (id, epoch) = self.producer;
-        let mut builder =
-            BatchBuilder::new(Compression::None).producer(id.0, epoch.0, sequence).transactional(true);
+        // Only a record that may not fit otherwise is compressed here. It has its batch to itself.
+        let codec = if row.bytes().max(value_bytes) > max_bytes { codec } else { Compression::None };
+        let mut builder = BatchBuilder::new(codec).producer(id.0, epoch.0, sequence).transactional(true);
         let mut headers = Vec::new();
         for Entry { row, record, .. } in entries {
             headers.clear();
@@ -195,13 +219,18 @@ impl<'a> Batcher<'a> {
             }
             builder.push(&record);
         }
-        check_own_batch(self.ctx, at, builder.build().map_err(Halt::waiting)?).await.map_err(|error| {
-            match error {
-                OwnBatchError::Unavailable(why) => Halt::waiting(why),
-                OwnBatchError::Record(index, why) => {
-                    let Entry { transaction, row, record } = entries[index];
-                    self.refusal(transaction, row, format!("in the topic {}, {why}", record.topic))
-                }
+        let build = async move {
+            if codec != Compression::None {
+                work::move_to(Pool::Batches).await;
+            }
+            builder.build()
+        };
+        let (payload, _) = self.ctx.work.run(Box::pin(build), AnswerCharge::default()).await;
+        check_own_batch(self.ctx, at, payload.map_err(Halt::waiting)?).await.map_err(|error| match error {
+            OwnBatchError::Unavailable(why) => Halt::waiting(why),
+            OwnBatchError::Record(index, why) => {
+                let Entry { transaction, row, record } = entries[index];
+                self.refusal(transaction, row, format!("in the topic {}, {why}", record.topic))
             }
         })
     }

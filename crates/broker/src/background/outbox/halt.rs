@@ -2,11 +2,12 @@
 
 use crate::host::{HostError, NoRoom};
 use crate::outbox_database::DatabaseError;
+use crate::outbox_positions::PositionError;
 use crate::security::audit::truncate;
 use ottla_core::NoMemory;
 use ottla_core::outboxes::OutboxError;
 use ottla_outbox::status::State;
-use ottla_outbox::{InputOffset, Origin, Row};
+use ottla_outbox::{Origin, Row};
 use std::fmt::{self, Display};
 
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +35,6 @@ pub(super) struct Refusal {
 #[derive(Debug)]
 pub(super) enum Subject {
     Row(Row),
-    Offset(InputOffset),
     /// It needs at least this many bytes of the stored state.
     Memory(usize),
 }
@@ -54,7 +54,6 @@ impl Display for Refusal {
         match &self.subject {
             Subject::Row(row) if row.id.is_empty() => write!(f, "a row"),
             Subject::Row(row) => write!(f, "the row with the id {:?}", truncate(&row.id)),
-            Subject::Offset(offset) => write!(f, "an offset of the group {:?}", truncate(&offset.group)),
             Subject::Memory(_) => write!(f, "a transaction"),
         }?;
         write!(f, " is refused: {}", self.why)
@@ -96,6 +95,15 @@ impl From<OutboxError> for Halt {
         match error {
             OutboxError::Interrupted => Halt::waiting("the relay's Kafka transaction was interrupted"),
             OutboxError::NoMemory => Halt::waiting(NoMemory),
+        }
+    }
+}
+
+impl From<PositionError> for Halt {
+    fn from(error: PositionError) -> Halt {
+        match error {
+            PositionError::Host(error) => error.into(),
+            other => Halt::waiting(other),
         }
     }
 }

@@ -117,12 +117,11 @@ impl Publisher {
         config: &OutboxConfig,
         transactions: &[Transaction],
     ) -> Result<(), Halt> {
-        self.batcher(config, transactions).build().await?;
-        offsets::collect(&self.reporter, config, transactions).await.map(drop)
+        self.batcher(config, transactions).build().await.map(drop)
     }
 
-    /// Appends transactions. Unless the last one continues, it commits them together with `state`. If a row or an
-    /// offset is refused, nothing has been appended.
+    /// Appends transactions. Unless the last one continues, it commits them together with `state`. If a row is
+    /// refused, nothing has been appended.
     pub(super) async fn publish(
         &mut self,
         config: &OutboxConfig,
@@ -131,7 +130,8 @@ impl Publisher {
     ) -> Result<(), Halt> {
         self.await_throttle().await;
         let (mut waves, sequences) = self.batcher(config, transactions).build().await?;
-        let offsets = offsets::collect(&self.reporter, config, transactions).await?;
+        let offsets = transactions.iter().flat_map(|transaction| &transaction.offsets).collect();
+        let offsets = offsets::collect(&self.reporter, config, offsets).await?;
         let rows = || transactions.iter().flat_map(|transaction| &transaction.rows);
         let id_lists =
             if config.deletes { id_list::pack(rows().map(|row| row.id.as_str())) } else { Vec::new() };

@@ -1,14 +1,15 @@
 //! Moves transactions from a feed to the topics. Each Kafka transaction takes all that arrived during the previous one.
 
+use super::checkup;
 use super::cleaner::{Cleaner, Cleanup};
 use super::halt::{Halt, Refusal, Subject};
 use super::relay::Relay;
-use crate::outbox_database::{Feed, Queries};
+use crate::outbox_database::{Feed, OtherServers, Queries};
 use ottla_doctor::Code;
 use ottla_outbox::status::State;
 use ottla_outbox::{Backlog, Event, Snapshot, Table, Transaction};
 use ottla_sync::Mutex;
-use ottla_types::record::{OutboxPhase, OutboxState, TableContent};
+use ottla_types::record::{Lsn, OutboxPhase, OutboxState, TableContent};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -36,6 +37,8 @@ pub(super) struct Pump<'a> {
     snapshot: Option<Snapshot>,
     next_tick: Instant,
     next_inspection: Instant,
+    /// For a table that was replaced: the heartbeat after its last row.
+    drains_until: Option<Lsn>,
 }
 
 impl Pump<'_> {
@@ -47,7 +50,17 @@ impl Pump<'_> {
         cleanup: Arc<Mutex<Cleanup>>,
     ) -> Pump<'_> {
         let next_tick = Instant::now() + TICK_INTERVAL;
-        Pump { relay, control, table, state, cleanup, snapshot: None, next_tick, next_inspection: next_tick }
+        Pump {
+            relay,
+            control,
+            table,
+            state,
+            cleanup,
+            snapshot: None,
+            next_tick,
+            next_inspection: next_tick,
+            drains_until: None,
+        }
     }
 
     /// Returns without an error when a recovery is complete, or when a refused transaction is worth another attempt.
@@ -56,7 +69,9 @@ impl Pump<'_> {
         feed: Box<dyn Feed>,
         backlog: Backlog,
         mut cleaner: Cleaner,
+        other_servers: Box<dyn OtherServers>,
     ) -> Result<(), Halt> {
+        let watching = checkup::watch_servers(self.relay.reporter.clone(), other_servers);
         let publishing = async {
             match self.publish_all(feed, backlog).await {
                 Err(Halt::Refused(refusal)) => self.await_fix(refusal).await,
@@ -66,6 +81,7 @@ impl Pump<'_> {
         let outcome = tokio::select! {
             biased;
             Err(halt) = cleaner.run() => Err(halt),
+            Err(halt) = watching => Err(halt),
             outcome = publishing => outcome,
         };
         // The next attempt could not find out again that rows were missing.
@@ -77,6 +93,12 @@ impl Pump<'_> {
         outcome
     }
 
+    /// Publishes what the slot has for a table that was replaced. It deletes nothing, because that table may be gone.
+    pub(super) async fn drain(mut self, feed: Box<dyn Feed>, backlog: Backlog) -> Result<(), Halt> {
+        self.drains_until = Some(self.control.heartbeat().await?);
+        self.publish_all(feed, backlog).await
+    }
+
     fn report_progress(&self) {
         let state =
             if self.state.phase == OutboxPhase::Recovering { State::Recovering } else { State::Streaming };
@@ -86,7 +108,8 @@ impl Pump<'_> {
     async fn publish_all(&mut self, mut feed: Box<dyn Feed>, mut backlog: Backlog) -> Result<(), Halt> {
         self.await_deletions().await?;
         let phase = self.state.phase;
-        while self.state.phase == phase {
+        while self.state.phase == phase && self.drains_until.is_none_or(|end| self.state.position.lsn <= end)
+        {
             if Instant::now() >= self.next_tick {
                 self.tick().await?;
                 self.await_deletions().await?;
@@ -161,18 +184,22 @@ impl Pump<'_> {
 
     /// Publishes the transactions up to the first refused one, and returns their number.
     async fn publish(&mut self, mut transactions: &[Transaction]) -> Result<usize, Halt> {
-        let Relay { publisher, config, .. } = &mut *self.relay;
         loop {
+            let Relay { publisher, config, skipped, .. } = &mut *self.relay;
             let mut next = self.state.clone();
             if let Some(end) = transactions.last().and_then(|last| last.end) {
                 next.phase = OutboxPhase::Streaming;
                 next.position = end;
                 next.horizon = next.horizon.max(end.lsn);
             }
-            // Heartbeats can wait for the next tick, so that they delay no record.
-            let can_wait = transactions
-                .iter()
-                .all(|one| one.origin.is_some() && one.rows.is_empty() && one.offsets.is_empty());
+            // Heartbeats can wait for the next tick, so that they delay no record. A skipped transaction cannot,
+            // because the next skip replaces it.
+            let can_wait = transactions.iter().all(|one| {
+                one.origin.is_some()
+                    && one.origin != *skipped
+                    && one.rows.is_empty()
+                    && one.offsets.is_empty()
+            });
             let outcome = match can_wait && publisher.is_between_transactions() {
                 true => Ok(()),
                 false => publisher.publish(config, transactions, &next).await,
@@ -183,6 +210,10 @@ impl Pump<'_> {
                 }
                 Err(halt) => return Err(halt),
                 Ok(()) => {
+                    if !can_wait {
+                        self.cleanup.lock().content_until = next.position.lsn;
+                    }
+                    self.relay.reporter.lag(|lag| lag.reach(next.position.lsn));
                     self.state = next;
                     return Ok(transactions.len());
                 }
@@ -195,7 +226,7 @@ impl Pump<'_> {
         if self.relay.publisher.is_between_transactions() {
             self.relay.publisher.store(&self.state).await?;
         }
-        if Instant::now() >= self.next_inspection {
+        if Instant::now() >= self.next_inspection && self.drains_until.is_none() {
             self.inspect().await?;
             self.next_inspection = Instant::now() + INSPECTION_INTERVAL;
         }
@@ -214,16 +245,20 @@ impl Pump<'_> {
         if self.control.table().await? != self.table {
             return Err(Halt::waiting("the table or its publication has changed"));
         }
-        Ok(())
+        let Relay { reporter, config, .. } = &*self.relay;
+        reporter.update(|status| status.owns_slot = true);
+        reporter.show(Code::OutboxUnprotected, checkup::risk(config, &self.table, &self.state, &report));
+        checkup::check_sole_deleter(reporter, config, &self.state).await
     }
 
     async fn await_deletions(&mut self) -> Result<(), Halt> {
         let max_bytes = MAX_ID_BYTES.min(self.relay.reporter.ctx.given_settings.memory.state / 8);
         let begun = Instant::now();
         while self.relay.publisher.is_between_transactions()
+            && self.drains_until.is_none()
             && self.relay.publisher.look(|outbox| outbox.id_bytes).await? > max_bytes
         {
-            let why = "published rows must be deleted first. If this lasts, check for locks on the table, and for a bucket that is unavailable";
+            let why = "published rows must be deleted first. If this lasts, check for locks on the table, for findings, and for a bucket that is unavailable";
             if self.state.phase == OutboxPhase::Recovering && begun.elapsed() > MAX_RECOVERY_STALL {
                 return Err(Halt::waiting(why));
             }
@@ -251,7 +286,6 @@ impl Pump<'_> {
                     probe.rows.extend(self.control.row(&self.table, &row.id).await?)
                 }
                 Subject::Row(row) => probe.rows.push(row.clone()),
-                Subject::Offset(offset) => probe.offsets.push(offset.clone()),
                 Subject::Memory(bytes) => {
                     let ctx = &self.relay.reporter.ctx;
                     let used = ctx.host.peek(|shard, _, _| shard.state_bytes().total()).await?;

@@ -4,8 +4,8 @@ use super::halt::Halt;
 use super::publisher::Publisher;
 use super::reporter::Reporter;
 use crate::outbox_database::{Connections, DatabaseError, Feed, Replication};
-use ottla_outbox::{Inspection, Origin, OutboxConfig, Table};
-use ottla_types::record::Lsn;
+use ottla_outbox::{Inspection, Origin, OutboxConfig, Table, start};
+use ottla_types::record::{Lsn, OutboxPhase};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,9 +25,9 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub(super) fn new(config: OutboxConfig, reporter: Reporter, publisher: Publisher) -> Relay {
+    pub(super) fn new(config: Arc<OutboxConfig>, reporter: Reporter, publisher: Publisher) -> Relay {
         Relay {
-            config: Arc::new(config),
+            config,
             reporter,
             publisher,
             refused: None,
@@ -38,6 +38,11 @@ impl Relay {
 
     pub(super) fn is_held(&self) -> bool {
         self.publisher.stored.as_ref().is_some_and(|stored| stored.phase.is_held())
+    }
+
+    pub(super) async fn is_paused(&self) -> Result<bool, Halt> {
+        let name = self.config.name.clone();
+        Ok(self.reporter.ctx.host.peek(move |shard, _, _| shard.outboxes().is_paused(&name)).await?)
     }
 
     pub(super) async fn connect(&self) -> Result<Connections, Halt> {
@@ -63,8 +68,22 @@ impl Relay {
 
     pub(super) async fn inspect(&self, connections: &mut Connections) -> Result<Inspection, Halt> {
         let report = connections.control.slot().await?;
-        self.reporter.slot(&report, self.publisher.stored.as_ref().map(|state| state.position.lsn));
+        let stored = self.publisher.stored.as_ref();
+        self.reporter.slot(&report, stored.map(|state| state.position.lsn));
         let table = connections.control.table().await?;
-        Ok(Inspection { history: connections.history.clone(), table, slot: report.slot })
+        let mut earlier_reader = report.other_slot.filter(|_| stored.is_none() && report.slot.is_none());
+        if earlier_reader.is_some() && connections.control.any_id(None).await?.is_none() {
+            earlier_reader = None;
+        }
+        let found =
+            Inspection { history: connections.history.clone(), table, slot: report.slot, earlier_reader };
+        self.reporter.update(|status| {
+            status.owns_slot = stored.is_some_and(|stored| start::owns_slot(stored, &found));
+            status.is_slot_current = stored.is_some_and(|stored| {
+                stored.phase == OutboxPhase::Streaming
+                    && found.slot.is_some_and(|slot| slot.confirmed >= stored.position.lsn)
+            });
+        });
+        Ok(found)
     }
 }

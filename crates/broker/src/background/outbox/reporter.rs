@@ -2,7 +2,7 @@
 
 use super::halt::{Halt, Refusal};
 use crate::context::Context;
-use crate::context::outboxes::LiveStatus;
+use crate::context::outboxes::{Lag, LiveStatus};
 use ottla_core::transactions::outbox_transactional_id;
 use ottla_doctor::{Code, outbox_finding};
 use ottla_outbox::status::{State, Status};
@@ -32,9 +32,23 @@ impl Reporter {
         change(&mut self.live.lock().status)
     }
 
+    pub(super) fn is_streaming(&self) -> bool {
+        self.update(|status| status.state == State::Streaming)
+    }
+
+    pub(super) fn lag(&self, change: impl FnOnce(&mut Lag)) {
+        change(&mut self.live.lock().lag);
+    }
+
+    /// Call this when an attempt ends.
+    pub(super) fn interrupted(&self) {
+        let now = self.ctx.host.live().now();
+        self.lag(|lag| lag.interrupt(now));
+    }
+
     /// Notes the oldest transaction that is waiting, if any.
     pub(super) fn behind(&self, oldest: Option<Origin>) {
-        self.live.lock().behind_since = oldest.map(|origin| Millis(origin.commit_micros / 1000));
+        self.lag(|lag| lag.oldest_arrived = oldest.map(|origin| Millis(origin.commit_micros / 1000)));
     }
 
     /// `handled` is the point up to which nothing is left to publish.
@@ -43,11 +57,8 @@ impl Reporter {
             status.retained_wal_bytes = report.slot.map(|slot| slot.retained_bytes);
             status.lag_bytes = handled.map(|handled| report.wal_end.0.saturating_sub(handled.0));
         });
-        if report.is_wal_unlimited {
-            self.find(Code::OutboxUnlimitedWal, "max_slot_wal_keep_size is -1.".to_owned());
-        } else {
-            self.resolve(Code::OutboxUnlimitedWal);
-        }
+        let evidence = report.is_wal_unlimited.then(|| "max_slot_wal_keep_size is -1.".to_owned());
+        self.show(Code::OutboxUnlimitedWal, evidence);
     }
 
     pub(super) fn halted(&self, halt: &Halt) {
@@ -76,6 +87,9 @@ impl Reporter {
             status.blocking_transaction.take_if(|_| state != State::Blocked);
             is_news
         });
+        if state == State::Deleted || self.update(|status| status.is_held) {
+            self.lag(|lag| *lag = Lag::default());
+        }
         match &reason {
             _ if !is_news => {}
             Some(reason) => {
@@ -83,22 +97,22 @@ impl Reporter {
             }
             None => tracing::info!(target: TARGET, outbox = self.name, "the outbox is {}", state.name()),
         }
-        match reason {
-            Some(reason) if state.needs_operator() => {
-                self.find(Code::OutboxStopped, format!("The relay says: {reason}."))
-            }
-            _ => self.resolve(Code::OutboxStopped),
-        }
+        let reason = reason.filter(|_| state.needs_operator());
+        self.show(Code::OutboxStopped, reason.map(|reason| format!("The relay says: {reason}.")));
     }
 
     pub(super) fn find(&self, code: Code, evidence: String) {
         let live = self.ctx.host.live();
         let transactional_id = outbox_transactional_id(&self.name);
-        live.doctor.raise(outbox_finding(code, transactional_id, evidence, live.now().0));
+        live.doctor.raise(outbox_finding(code, transactional_id, printable(&evidence), live.now().0));
     }
 
-    fn resolve(&self, code: Code) {
-        self.ctx.host.live().doctor.resolve(code, &outbox_transactional_id(&self.name));
+    /// Raises the finding of a lasting condition, or ends it if there is no evidence.
+    pub(super) fn show(&self, code: Code, evidence: Option<String>) {
+        match evidence {
+            Some(evidence) => self.find(code, evidence),
+            None => self.ctx.host.live().doctor.resolve(code, &outbox_transactional_id(&self.name)),
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Plans reads on the state machine: where the batches of each partition lie, and how much of them is read.
 
+use ottla_core::outboxes::Serving;
 use ottla_core::partitions::{Isolation, OutOfRange, Partition, ReadPlan};
 use ottla_core::{Refusal, Shard};
 use ottla_types::{Offset, TopicId, TopicPartition};
@@ -108,6 +109,8 @@ pub(super) struct Plans {
     pub(super) partitions: Vec<PartitionPlan>,
     /// The bytes that could be read if only the per-partition limits applied, counted up to `min_bytes`.
     readable: u64,
+    /// Whether a database applies the records of any of these partitions.
+    pub(super) has_linked_input: bool,
 }
 
 impl Plans {
@@ -173,7 +176,8 @@ pub(super) struct Planner {
 
 impl Planner {
     pub(super) fn new(partitions: usize, bounds: ReadBounds) -> Planner {
-        let plans = Plans { partitions: Vec::with_capacity(partitions), readable: 0 };
+        let plans =
+            Plans { partitions: Vec::with_capacity(partitions), readable: 0, has_linked_input: false };
         Planner { plans, bounds, left: bounds.max_bytes, total: 0, aborted: 0 }
     }
 
@@ -191,6 +195,7 @@ impl Planner {
     pub(super) fn plan(&mut self, shard: &Shard, read: &PartitionRead, end: Offset) -> PartitionPlan {
         let ReadBounds { min_bytes, isolation, .. } = self.bounds;
         let (at, partition) = find(shard, read)?;
+        self.plans.has_linked_input |= shard.serving(at.topic) != Serving::AtOnce;
         let plan =
             partition.read_range(read.from..end, self.left.min(read.max_bytes), self.total == 0, isolation);
         let mut plan = plan.map_err(ReadError::OutOfRange)?;

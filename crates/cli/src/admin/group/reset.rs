@@ -2,7 +2,7 @@
 
 use super::lag::EndOffsets;
 use super::saved_offsets::{self, SavedOffset, SavedOffsets};
-use super::{find, inspect, is_share, quoted, share_offsets};
+use super::{database_positions, find, inspect, is_share, quoted, share_offsets};
 use crate::arguments::lookup::{self, PartitionFlag};
 use crate::arguments::position::Position;
 use crate::failure::{Failure, refused};
@@ -129,7 +129,10 @@ impl Reset {
         topics.retain(|topic| !topic.partitions.is_empty());
         let request =
             OffsetCommitRequest { group_id: self.group.as_str().into(), topics, ..Default::default() };
-        client.retrying("the offsets to be committed", || commit(client, request.clone())).await?;
+        client
+            .retrying("the offsets to be committed", || commit(client, request.clone()))
+            .await
+            .map_err(database_positions::explain)?;
         for (topic, partitions) in changes {
             let is_removed = |partition: &i32| {
                 partitions[partition].offset.is_none() && offset_in(current, topic, *partition).is_some()
@@ -342,7 +345,8 @@ async fn delete_committed(
     }];
     let request = OffsetDeleteRequest { group_id: group.into(), topics, ..Default::default() };
     let answer = client.call(client.coordinator(Coordinator::Group, group).await?, request).await?;
-    refused(answer.error_code, "OffsetDelete", || quoted(group), None)?;
+    refused(answer.error_code, "OffsetDelete", || quoted(group), None)
+        .map_err(database_positions::explain)?;
     let mut results = answer.topics.iter().flat_map(|topic| &topic.partitions);
     results.try_for_each(|result| {
         refused(result.error_code, "OffsetDelete", || format!("topic {topic:?}"), None)
