@@ -8,17 +8,9 @@ import zio.kafka.serde.Serde
 object Copy extends ZIOAppDefault {
   private val servers = sys.env("BOOTSTRAP").split(',').toList
   private val name = sys.env("NAME")
-  private val protocol = sys.env("GROUP_PROTOCOL")
 
-  /** ZIO Kafka chooses an assignor, which the Java consumer accepts only with the classic protocol. */
-  private val defaults = {
-    val all = ConsumerSettings(servers)
-    if (protocol == "classic") all else all.copy(properties = all.properties - "partition.assignment.strategy")
-  }
-
-  private val consumerSettings = defaults
+  private val consumerSettings = ConsumerSettings(servers)
     .withGroupId(name)
-    .withProperty("group.protocol", protocol)
     .withOffsetRetrieval(Consumer.OffsetRetrieval.Auto(Consumer.AutoOffsetStrategy.Earliest))
     .withReadCommitted(true)
     .withRebalanceSafeCommits(true)

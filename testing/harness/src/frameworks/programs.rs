@@ -6,8 +6,9 @@ use std::process::Command;
 use std::sync::Arc;
 
 const SPRING_MODES: [&str; 4] = ["record", "batch", "cached", "shared"];
-/// The others use Java 3, whose consumer has it only as a preview, or give librdkafka settings of the classic protocol.
-const WITH_CONSUMER_PROTOCOL: [&str; 4] = ["spring-4", "quarkus", "zio", "streams"];
+/// The others use Java 3, whose consumer has it only as a preview, or always give their client settings of the classic
+/// protocol.
+const WITH_CONSUMER_PROTOCOL: [&str; 3] = ["spring-4", "quarkus", "streams"];
 
 #[derive(Clone)]
 pub(super) struct Program {
