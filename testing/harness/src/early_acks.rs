@@ -253,6 +253,8 @@ fn is_allowed_in_outage(client: &str, setback: &Setback) -> bool {
         Setback::Refused(error) if client == "java" => error == "TransactionAbortableException",
         Setback::Refused(error) if client.starts_with("java-") => error == "InvalidPidMappingException",
         Setback::Refused(_) => true,
+        // The rewind has removed its consumer, and the program replaces its producer whenever offsets are refused.
+        Setback::Fatal(error) if client.starts_with("java") => error == "CommitFailedException",
         Setback::Fatal(error) => client.starts_with("librdkafka") && error.ends_with("_FENCED"),
     }
 }
