@@ -41,8 +41,8 @@ impl ServedPartitions {
     }
 
     /// Reading from the bucket causes no cross-zone traffic, so without a WAL a replica asks for batches only if it
-    /// serves a `fast` topic. It then stops downloading slots, so it also wants the batches of its other topics, except
-    /// `cheap` ones.
+    /// serves a `fast` topic, or while early acknowledgements are in use, whose pipelines would wait for a GET at each
+    /// stage. It then stops downloading slots, so it wants the batches of all its topics, except `cheap` ones.
     pub(crate) fn wanted(&self, settings: &LiveSettings, has_wal: bool) -> WantedPartitions {
         let now = Instant::now();
         let mut state = self.0.lock();
@@ -51,8 +51,14 @@ impl ServedPartitions {
             state.last_fetched.retain(|_, time| now - *time < SERVED_TIME);
             let path =
                 |partition: &TopicPartition| settings.batch_rule(&TopicRef::Id(partition.topic)).write_path;
+            let has_early_acks = settings.early_acks.is_in_use();
             let served = state.last_fetched.keys().copied();
-            let wants_any = has_wal || served.clone().any(|partition| path(&partition) == WritePath::Fast);
+            let is_urgent = |partition| match path(&partition) {
+                WritePath::Fast => true,
+                WritePath::Auto => has_early_acks,
+                WritePath::Cheap => false,
+            };
+            let wants_any = has_wal || served.clone().any(is_urgent);
             state.wanted =
                 wants_any.then(|| Arc::new(served.filter(|one| path(one) != WritePath::Cheap).collect()));
         }

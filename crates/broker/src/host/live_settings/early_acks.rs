@@ -92,4 +92,9 @@ impl EarlyAcks {
     pub(crate) fn has_permit(&self, transactional_id: &str) -> bool {
         self.holders.lock().contains(transactional_id)
     }
+
+    /// Whether any producer has had steps acknowledged early in the last few seconds.
+    pub(crate) fn is_in_use(&self) -> bool {
+        !self.holders.lock().is_empty()
+    }
 }

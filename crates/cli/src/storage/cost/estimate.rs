@@ -91,7 +91,12 @@ impl Load {
 
     /// Whether the leader sends the log to the replicas, which otherwise read it from the bucket.
     fn is_pushed(&self) -> bool {
-        self.has_wal || (self.write_path == WritePath::Fast && self.groups > 0.0)
+        let is_urgent = match self.write_path {
+            WritePath::Fast => true,
+            WritePath::Auto => self.uses_witness(),
+            WritePath::Cheap => false,
+        };
+        self.has_wal || (is_urgent && self.groups > 0.0)
     }
 
     /// Early acknowledgements need a second node.
@@ -231,6 +236,7 @@ mod tests {
             };
             let rows = Load { has_early_acks, zones, ..pipelines }.traffic();
             let row = rows.iter().find(|row| row.purpose == "log, sent to the witness");
+            assert_eq!(rows.iter().any(|row| row.purpose == "log, sent to replicas"), row.is_some());
             row.map(|row| (row.bytes_per_second / 1e6).round())
         };
         assert_eq!(
