@@ -30,18 +30,21 @@ use ottla_types::record::{
     GroupRecord, LogRecord, ProducersFenced, ProducersLinked, RewindChanged, RewindRecord, SnapshotUnit,
 };
 use ottla_types::{Millis, ProducerId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// How often a leader removes the members of one group in quick succession. Failures that come in a row count once,
 /// because the members take seconds to rejoin. So only a client that invents producers reaches this limit.
 const MAX_EVICTIONS: i64 = 100;
 /// One eviction is forgotten in this time, because a rarely used producer learns of a recovery much later than others.
 const EVICTION_MEMORY: Millis = Millis(600_000);
-/// With more failed producers than this, some may rewind their groups a second time.
+/// How often one producer rewinds its groups. Nobody may hear the refusal of a late request, and the producer then
+/// fails only after that rewind has ended.
+const MAX_REWINDS_PER_PRODUCER: u8 = 3;
+/// With more failed producers than this, some may rewind their groups more often.
 const MAX_FAILED_PRODUCERS: usize = 1 << 16;
 const CHECK_INTERVAL: Millis = Millis(100);
 
-/// Rewinds the groups of a producer that is about to be refused, unless it has been refused before.
+/// Rewinds the groups of a producer that is about to be refused, unless it has used up its rewinds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RewindGroups {
     /// The producer's transactional id.
@@ -92,8 +95,8 @@ pub struct Rewinds {
     fenced_below: Option<ProducerId>,
     links: Links,
     bars: BTreeMap<String, Bar>,
-    /// The producers whose groups this leader has rewound, each with the key of its transactional id. Volatile.
-    failed: BTreeSet<(Key, ProducerId)>,
+    /// How often this leader has rewound the groups of each producer, by the key of its transactional id. Volatile.
+    failed: BTreeMap<(Key, ProducerId), u8>,
     /// When this leader will have forgotten all its evictions of each group. Volatile.
     evictions: BTreeMap<String, Millis>,
     /// Volatile.
@@ -132,7 +135,9 @@ impl Rewinds {
         client_host: &str,
         groups: &Groups,
     ) -> Vec<String> {
-        if self.failed.contains(&(name_family::key(transactional_id), producer_id)) {
+        if self.failed.get(&(name_family::key(transactional_id), producer_id))
+            >= Some(&MAX_REWINDS_PER_PRODUCER)
+        {
             return Vec::new();
         }
         let linked = Vec::from_iter(self.links.groups_of(&template_of(transactional_id)).map(str::to_owned));
@@ -158,9 +163,18 @@ impl Rewinds {
                 if self.failed.len() >= MAX_FAILED_PRODUCERS {
                     self.failed.clear();
                 }
-                if !self.failed.insert((name_family::key(&transactional_id), producer_id)) {
-                    return out.reply(ticket, None);
+                let rewinds =
+                    self.failed.entry((name_family::key(&transactional_id), producer_id)).or_default();
+                let is_first = *rewinds == 0;
+                if !is_first {
+                    groups.retain(|group_id| {
+                        others.groups.member_count(group_id) > 0 && !self.bars.contains_key(group_id)
+                    });
+                    if groups.is_empty() || *rewinds >= MAX_REWINDS_PER_PRODUCER {
+                        return out.reply(ticket, None);
+                    }
                 }
+                *rewinds += 1;
                 // Without a recovery, a group lacks members only if its consumers use `assign()`. Nothing makes those
                 // reload their offsets, and they may well seek back by themselves.
                 let needs_members = !self.fence(others.transactions)(producer_id);
@@ -171,7 +185,7 @@ impl Rewinds {
                         others.groups.get(group_id).is_some() && !(needs_members && is_memberless);
                     is_concerned && self.rewind(now, group_id, &mut others, out)
                 });
-                out.reply(ticket, Some(groups));
+                out.reply(ticket, is_first.then_some(groups));
             }
             RewindCommand::NoteReload(NoteReload { group_id }, ticket) => {
                 if self.awaits_reload(&group_id) && others.groups.member_count(&group_id) == 0 {

@@ -135,13 +135,18 @@ fn t_311_no_producer_keeps_a_group_rebalancing() {
     world.rewind(ID, owner.0).unwrap();
     world.join("a");
     assert_eq!((world.rewind(ID, owner.0), world.members()), (None, 1));
+    for members in [0, 0, 1] {
+        world.pass(100);
+        assert_eq!((world.rewind(ID, owner.0), world.members()), (None, members));
+        world.join("a");
+    }
     let evictions = (1000..1200).filter(|invented| {
         world.rewind(ID, ProducerId(*invented));
         let is_evicted = world.members() == 0;
         world.join("a");
         is_evicted
     });
-    assert_eq!(evictions.count(), 99);
+    assert_eq!(evictions.count(), 97);
 
     world.pass(600_000);
     world.join("b");

@@ -240,7 +240,8 @@ fn c_51_the_first_start_on_a_restored_backup_fences_clients() {
 }
 
 #[test]
-fn t_310_t_311_a_refusal_after_a_recovery_rewinds_once_and_only_a_group_that_the_producer_may_read() {
+fn t_310_t_311_a_refusal_after_a_recovery_rewinds_at_most_three_times_and_only_a_group_that_the_producer_may_read()
+ {
     let world = World::new();
     let place = "--data data --set allow.everyone.if.no.acl.found=true \
                  --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -261,9 +262,18 @@ fn t_310_t_311_a_refusal_after_a_recovery_rewinds_once_and_only_a_group_that_the
 
     broker.begin(&second, "transactions");
     assert_eq!(broker.heartbeat(epoch).0, ErrorCode::UNKNOWN_MEMBER_ID);
-    let (_, epoch) = broker.heartbeat(0);
-    assert_eq!(broker.commit(&second), ErrorCode::INVALID_PRODUCER_ID_MAPPING);
-    assert_eq!(broker.heartbeat(epoch).0, ErrorCode::NONE);
+    let (_, mut epoch) = broker.heartbeat(0);
+    let mut rewinds = 1;
+    for _ in 0..8 {
+        // The previous rewind ends meanwhile.
+        std::thread::sleep(std::time::Duration::from_millis(250));
+        assert_eq!(broker.commit(&second), ErrorCode::INVALID_PRODUCER_ID_MAPPING);
+        if broker.heartbeat(epoch).0 == ErrorCode::UNKNOWN_MEMBER_ID {
+            rewinds += 1;
+            (_, epoch) = broker.heartbeat(0);
+        }
+    }
+    assert_eq!(rewinds, 3);
 }
 
 #[test]
