@@ -149,7 +149,11 @@ impl OriginMarks {
                 renewed => renewed,
             };
         }
-        // This comes first, because a new birth mark would validate a promotion that was copied along.
+        if self.origin == Origin::Replacement {
+            // With this mark alone, a crash would leave a working copy.
+            remove(medium, COPY_MARK)?;
+        }
+        // A new birth mark would validate a promotion that was copied along.
         remove(medium, PROMOTION_MARK)?;
         renew_birth_mark(medium, &self.birth_stamps)?;
         remove(medium, COPY_MARK)
@@ -199,5 +203,37 @@ fn remove(medium: &dyn Medium, name: &str) -> Result<(), OpenError> {
     match medium.remove(name) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed.and_then(|()| medium.sync_names()).map_err(OpenError::medium(name, "removing")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{Fault, FaultMedium};
+
+    fn marks_of(medium: &FaultMedium) -> OriginMarks {
+        let listing = Listing::of(medium.list().unwrap());
+        let medium: Arc<dyn Medium> = Arc::new(medium.clone());
+        OriginMarks::of(&medium, &listing, &Options::disk()).unwrap()
+    }
+
+    #[test]
+    fn a_crash_during_the_first_start_does_not_undo_a_promotion() {
+        for is_moved in [false, true] {
+            for step in 1.. {
+                let medium = FaultMedium::new(step);
+                promote(&medium, is_moved).unwrap();
+                let marks = marks_of(&medium);
+                medium.fail_at(medium.steps() + step, Fault::Crash);
+                let has_settled = marks.settle().is_ok();
+                for survivor in [medium.fork(0), medium.crash()] {
+                    let origin = marks_of(&survivor).origin;
+                    assert!(origin.owns_resources(), "{origin:?} after a crash at step {step}");
+                }
+                if has_settled {
+                    break;
+                }
+            }
+        }
     }
 }
