@@ -186,6 +186,34 @@ async fn t_300_kafka_streams_gets_early_acknowledgements_unless_the_setting_is_o
 }
 
 #[tokio::test]
+async fn c_50_a_replica_receives_the_batches_that_it_serves_while_early_acknowledgements_are_in_use() {
+    const BYTES: usize = 20_000;
+    let settings = [("broker.rack", "a"), ("default.replication.factor", "3"), PATTERN];
+    let mut cluster = Cluster { recent_bytes: 1 << 20, ..Cluster::new(&settings) };
+    let leader = cluster.node().await;
+    cluster.settings[0].1 = "b";
+    let _witness = cluster.node().await;
+    await_witness(&leader, Some(2)).await;
+    // A witness gets the batches of early steps anyway, so a third node has the consumer.
+    let replica = cluster.node().await;
+    let mut consumer = replica.connect().await;
+    let mut producer = Producer::start(&leader).await;
+    let received = &replica.host.metrics().cross_zone.from_leader;
+    eventually(async || {
+        let before = received.get();
+        producer.produce(BYTES).await;
+        // A commit without offsets would end the early acknowledgements.
+        producer.send_offset().await;
+        assert_eq!(producer.end(true).await, ErrorCode::NONE);
+        let last = *producer.visible().await.last().unwrap();
+        let request = fetch(producer.topic_id, last);
+        eventually(async || fetched(&consumer.call(&request, 13).await) == Ok(vec![last])).await;
+        received.get() - before >= BYTES as u64
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn t_306_a_witness_stops_only_once_its_dismissal_is_durable() {
     let cluster = Cluster::new(&[PATTERN]);
     let (_leader, mut witness) = leader_and_witness(&cluster).await;
