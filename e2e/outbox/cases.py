@@ -11,6 +11,7 @@ import formats
 import guide
 import lost_slots
 import neighbours
+import objects
 import positions
 import refused_rows
 import storage
@@ -52,4 +53,4 @@ def main(modules):
 
 
 if __name__ == "__main__":
-    main([guide, streaming, lost_slots, refused_rows, wrong_setup, storage, neighbours, positions, formats])
+    main([guide, streaming, lost_slots, refused_rows, wrong_setup, storage, neighbours, positions, formats, objects])

@@ -88,12 +88,9 @@ def switch_over_and_back(world):
     after_switch = await_numbers(3)
     assert after_switch in ([1, 2, 3], [1, 2, 2, 3], [1, 2, 1, 2, 3]) and not world.status()["can_recover"], after_switch
 
-    world.db.await_true("SELECT NOT EXISTS (SELECT FROM outbox WHERE payload = '3')")
-    world.kill()
-    world.outbox = {}
+    world.ottla("outbox", "pause", "shop")
     world.db.sql(rows(4, 4))
-    world.start("unconfigured")
-    world.ottla("outbox", "delete", "shop")
+    world.ottla("outbox", "delete", "shop", "--keep-slot")
     (world.folder / "connect.offsets").unlink()
     debezium.start(world, {"snapshot.mode": "no_data"})
     assert await_numbers(4) == [*after_switch, 4]

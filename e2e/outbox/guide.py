@@ -15,18 +15,21 @@ def first_record_and_example(world):
     world.db.sql("DROP ROLE ottla")
     environment = {"PATH": f"{os.path.dirname(OTTLA)}:{BIN}:{os.defpath}", "PGHOST": "127.0.0.1", "PGPORT": str(world.db.port)}
     environment |= {"PGUSER": "postgres", "PGDATABASE": "postgres", "PGPASSWORD": PASSWORD, "RELAY_PASSWORD": PASSWORD}
+    environment["BROKER_SECRET"] = "of the guide"
     printed = ""
     for block in re.findall("```sh\n(.*?)\n```", (ROOT / "docs/guide/outbox.md").read_text(), re.DOTALL):
         # Only the addresses differ from the page.
+        block = block.replace("postgres://ottla@localhost/shop", world.db.url("ottla"))
         if "ottla serve" in block:
-            block = block.replace("postgres://ottla@localhost/shop", world.db.url("ottla"))
             addresses = f"--listen=127.0.0.1:{node.port} --http=127.0.0.1:{node.http_port} --registry=off"
             node.process = world.spawn("broker-guide", ["bash", "-c", f"exec env {block} {addresses}"], env=environment, cwd=world.folder)
-            world.await_state("streaming")
+            wait_until(lambda: node.get("/ready"), "the node is ready")
         else:
-            block = re.sub("^(ottla \\w+)", f"\\1 -b {world.bootstrap}", block, flags=re.MULTILINE)
+            block = re.sub(r"(^|\| )(ottla \w+)", f"\\1\\2 -b {world.bootstrap}", block, flags=re.MULTILINE)
             printed += subprocess.check_output(["bash", "-eo", "pipefail", "-c", block], env=environment, text=True, timeout=PATIENCE)
     assert '{"total": 25}' in printed and "streaming" in printed, printed
+    assert world.status()["can_recover"]
+    world.await_empty_table()
 
     command = [sys.executable, ROOT / "examples/outbox/billing.py", world.bootstrap, world.db.url()]
     service = world.spawn("billing", command, env=environment)

@@ -46,7 +46,7 @@ def invalidated_slot(world):
 
 
 def without_delete(world):
-    del world.outbox["delete"]
+    world.outbox["delete"] = "false"
     world.create_schema()
     world.db.sql(f"REVOKE DELETE ON outbox FROM ottla; {rows(1, 1)}")
     world.start()

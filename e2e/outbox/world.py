@@ -106,13 +106,13 @@ class World(Scope):
     def leader(self):
         return wait_until(lambda: [node for node in self.nodes if node.metric("ottla_is_leader")], "a node leads")[0]
 
-    def offline(self, *words, fails=False):
-        result = subprocess.run([OTTLA, *words], capture_output=True, text=True, timeout=PATIENCE, env=self.environment)
+    def offline(self, *words, fails=False, password=None):
+        result = subprocess.run([OTTLA, *words], input=password, capture_output=True, text=True, timeout=PATIENCE, env=self.environment)
         assert bool(result.returncode) == fails, result
         return result.stderr if fails else result.stdout
 
-    def ottla(self, *words, fails=False):
-        return self.offline(*words, "-b", self.bootstrap, fails=fails)
+    def ottla(self, *words, **options):
+        return self.offline(*words, "-b", self.bootstrap, **options)
 
     def status(self, name="shop"):
         pages = filter(None, (node.get("/api/v1/outboxes") for node in self.nodes))

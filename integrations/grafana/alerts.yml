@@ -224,6 +224,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "An outbox's replication slot retains more than 5 GB of its database's WAL."
+      - alert: OttlaOutboxWithholdsInput
+        expr: ottla_outbox_withheld_inputs > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "A topic is not served, because the positions in the database of the outbox {{ $labels.outbox }} may not match it."
       - alert: OttlaOutboxRecovered
         expr: increase(ottla_outbox_recoveries_total[15m]) > 0
         for: 1m

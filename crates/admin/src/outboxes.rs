@@ -1,4 +1,4 @@
-//! The requests that describe outboxes and pass actions to their relays.
+//! The requests that create and describe outboxes, and pass actions to their relays.
 
 use ottla_outbox::status::{
     ACTION_KEY, Action, GROUP_PREFIX, InputPosition, OUTBOX_PREFIX, RESOURCE_TYPE, Status,
@@ -50,10 +50,22 @@ pub fn statuses(response: &DescribeConfigsResponse) -> Option<Vec<Status>> {
     result.configs.iter().map(|row| serde_json::from_str(row.value.as_deref()?).ok()).collect()
 }
 
-/// Passes an action to the relay of an outbox.
-pub fn act(name: &str, action: Action) -> IncrementalAlterConfigsRequest {
+/// Passes an action to an outbox. Only creating and altering it take settings. Their keys lack the prefix, and one
+/// without a value is reset to its default.
+pub fn act(
+    name: &str,
+    action: Action,
+    settings: &[(String, Option<String>)],
+) -> IncrementalAlterConfigsRequest {
+    const DELETE: i8 = 1;
     let value = serde_json::to_string(&action).ok().map(Into::into);
-    let configs = vec![AlterableConfig { name: ACTION_KEY.into(), value, ..Default::default() }];
+    let mut configs = vec![AlterableConfig { name: ACTION_KEY.into(), value, ..Default::default() }];
+    configs.extend(settings.iter().map(|(key, value)| AlterableConfig {
+        name: format!("ottla.outbox.{name}.{key}").into(),
+        config_operation: if value.is_some() { 0 } else { DELETE },
+        value: value.as_deref().map(Into::into),
+        ..Default::default()
+    }));
     let resource = AlterConfigsResource {
         resource_type: RESOURCE_TYPE,
         resource_name: name.into(),
@@ -61,4 +73,22 @@ pub fn act(name: &str, action: Action) -> IncrementalAlterConfigsRequest {
         ..Default::default()
     };
     IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() }
+}
+
+/// Asks a broker for a key that only Ottla has. Apache Kafka answers that quietly, but logs an error for each of the
+/// other requests here.
+pub fn probe(node_id: i32) -> DescribeConfigsRequest {
+    const BROKER: i8 = 4;
+    let resource = DescribeConfigsResource {
+        resource_type: BROKER,
+        resource_name: node_id.to_string().into(),
+        configuration_keys: Some(vec!["ottla.history.ms".into()]),
+        ..Default::default()
+    };
+    DescribeConfigsRequest { resources: vec![resource], ..Default::default() }
+}
+
+/// Reads the response to [`probe`]. A refusal proves nothing.
+pub fn is_unsupported(response: &DescribeConfigsResponse) -> bool {
+    response.results.iter().any(|result| result.error_code == 0 && result.configs.is_empty())
 }

@@ -28,6 +28,12 @@ pub enum DatabaseError {
 
 /// Connects to the databases of outboxes.
 pub trait Database: Debug + Send + Sync {
+    /// Checks the URL without connecting.
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    fn check(&self, config: &OutboxConfig) -> Result<(), DatabaseError>;
+
     /// Finds the primary.
     fn connect(&self, config: Arc<OutboxConfig>) -> Call<'_, Connections>;
 }

@@ -33,8 +33,6 @@ pub(crate) enum PositionError {
     OtherDatabase(String),
     #[error("the link of a group has changed meanwhile, or the stored state is full")]
     Outdated,
-    #[error("{1}. Run the SQL of `ottla outbox sql {0}` again, which lets the relay change ottla.offsets")]
-    Denied(String, String),
     #[error(transparent)]
     Database(#[from] DatabaseError),
     #[error(transparent)]
@@ -77,26 +75,11 @@ impl PositionTable {
     }
 
     async fn store(&mut self, rows: Vec<InputOffset>) -> Result<(), PositionError> {
-        if rows.is_empty() {
-            Ok(())
-        } else {
-            self.queries.store_positions(rows).await.map_err(|error| self.explain(error))
-        }
+        if rows.is_empty() { Ok(()) } else { Ok(self.queries.store_positions(rows).await?) }
     }
 
     pub(crate) async fn delete(&mut self, rows: Vec<InputOffset>) -> Result<(), PositionError> {
-        if rows.is_empty() {
-            Ok(())
-        } else {
-            self.queries.delete_positions(rows).await.map_err(|error| self.explain(error))
-        }
-    }
-
-    fn explain(&self, error: DatabaseError) -> PositionError {
-        match error {
-            DatabaseError::Setup(why) => PositionError::Denied(self.outbox.clone(), why),
-            other => other.into(),
-        }
+        if rows.is_empty() { Ok(()) } else { Ok(self.queries.delete_positions(rows).await?) }
     }
 
     fn is_streaming(&self) -> bool {
@@ -247,7 +230,11 @@ pub(crate) async fn carry_along(
             }
             PositionChange::DeleteAll => table.delete(stored).await?,
         }
-        table.await_relay().await?;
+        // The database has taken the change, so the group must follow even if the relay has stopped meanwhile. The slot
+        // has no older position, unless a consumer outside the group is still running.
+        if let Err(error) = table.await_relay().await {
+            tracing::warn!(outbox = table.outbox, %error, "the relay has not passed the changed positions yet");
+        }
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Arguments that several commands take: topics and partitions, positions and times, and `NAME=VALUE`.
 
 pub(crate) mod lookup;
+pub(crate) mod password;
 pub(crate) mod position;
 pub(crate) mod secrets;
 

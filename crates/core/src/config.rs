@@ -38,7 +38,9 @@ pub use kafka_keys::{KafkaKey, UpdateMode, kafka_key, kafka_keys};
 pub use key::BrokerKey;
 pub use memory::{MEMORY_LIMIT, MIN_MEMORY_LIMIT, MemoryPlan, Process};
 pub use offset_reset::OffsetReset;
-pub use outbox::split_outbox_key;
+pub use outbox::{
+    OutboxSettings, check_outbox_setting, is_outbox_name, outbox_default, outbox_keys, split_outbox_key,
+};
 pub use protection::{HISTORY, Protections, RETENTION, is_protection};
 pub use security::{SECURITY_KEYS, listener_of_store_key};
 pub use settings::Settings;

@@ -144,6 +144,7 @@ commands! {
     Outboxes(OutboxCommand) {
         outboxes::ClaimOutbox -> OutboxReply,
         outboxes::AdvanceOutbox -> OutboxReply,
+        outboxes::DeclareOutbox -> DeclareReply,
         outboxes::PauseOutbox -> OutboxChangeReply,
         outboxes::LinkInputs -> OutboxChangeReply,
         outboxes::ChangeLink -> OutboxChangeReply,

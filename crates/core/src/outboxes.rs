@@ -9,11 +9,15 @@
 //! its outboxes in their phases. The relay decides on all other changes, because only it sees the database. This module
 //! makes sure that a position commits together with its records.
 //!
+//! The settings of an outbox are either among the broker's startup settings, or in a *declaration* here.
+//!
 //! A *link* says that a group keeps its positions in a topic in an outbox's database. It decides how that topic is
 //! [served](Serving).
 
+mod declarations;
 mod links;
 
+pub use declarations::{Declarations, DeclareError, DeclareOutbox, DeclareReply, MAX_DECLARATIONS};
 pub use links::{LinkedInput, Links};
 
 use crate::catalog::Topic;
@@ -37,6 +41,8 @@ pub enum OutboxCommand {
     ClaimOutbox(ClaimOutbox, Ticket<OutboxReply>),
     /// See [`AdvanceOutbox`].
     AdvanceOutbox(AdvanceOutbox, Ticket<OutboxReply>),
+    /// See [`DeclareOutbox`].
+    DeclareOutbox(DeclareOutbox, Ticket<DeclareReply>),
     /// See [`PauseOutbox`].
     PauseOutbox(PauseOutbox, Ticket<OutboxChangeReply>),
     /// See [`LinkInputs`].
@@ -139,11 +145,12 @@ pub struct Outbox {
     pub id_bytes: usize,
 }
 
-/// All outboxes that have ever started.
+/// All outboxes that a client has created, or that have ever started.
 #[derive(Debug, Default)]
 pub struct Outboxes {
     table: BTreeMap<String, Outbox>,
     staged: BTreeMap<ProducerId, Vec<OutboxUpdated>>,
+    declarations: Declarations,
     links: Links,
     paused: BTreeSet<String>,
     bytes: usize,
@@ -165,9 +172,19 @@ impl Outboxes {
         self.table.iter()
     }
 
+    /// The settings of the outboxes that clients have created.
+    pub fn declarations(&self) -> &Declarations {
+        &self.declarations
+    }
+
     /// The groups whose positions are in a database.
     pub fn links(&self) -> &Links {
         &self.links
+    }
+
+    /// Whether this outbox has started, and has not been deleted since.
+    pub fn has_position(&self, name: &str) -> bool {
+        self.get(name).is_some_and(|outbox| outbox.state.phase != OutboxPhase::Deleted)
     }
 
     /// Whether the operator has paused this outbox.
@@ -198,18 +215,21 @@ impl Outboxes {
         wishes.max().unwrap_or(Serving::AtOnce)
     }
 
-    /// The records that make each outbox [held](ottla_types::record::OutboxPhase::held).
+    /// The records that make each outbox [held](ottla_types::record::OutboxPhase::held), or pause it if it has yet to
+    /// start.
     pub fn hold_all(&self) -> Vec<LogRecord> {
         let changed = self.table.iter().filter(|(_, outbox)| outbox.state.phase.held() != outbox.state.phase);
         let record = |(name, outbox): (&String, &Outbox)| {
             let state = OutboxState { phase: outbox.state.phase.held(), ..outbox.state.clone() };
             OutboxUpdated { name: name.clone(), state: Box::new(state), ids: Bytes::new() }.into()
         };
-        changed.map(record).collect()
+        let unstarted = self.declarations.names().filter(|name| !self.has_position(name));
+        let pauses = unstarted.map(|name| OutboxPaused { name: name.clone(), is_paused: true }.into());
+        changed.map(record).chain(pauses).collect()
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes + self.links.bytes()
+        self.bytes + self.declarations.bytes() + self.links.bytes()
     }
 
     pub(crate) fn apply(&mut self, record: &OutboxRecord) {
@@ -219,6 +239,7 @@ impl Outboxes {
                 self.bytes += id_list_bytes(&update.ids);
                 self.staged.entry(*producer_id).or_default().push(update.clone());
             }
+            OutboxRecord::Declared(declared) => self.declarations.apply(declared),
             OutboxRecord::LinkChanged(change) => self.links.apply(change),
             OutboxRecord::Paused(OutboxPaused { name, is_paused: true }) => {
                 _ = self.paused.insert(name.clone())
@@ -240,6 +261,7 @@ impl Outboxes {
 
     fn update(&mut self, OutboxUpdated { name, state, ids }: OutboxUpdated) {
         if state.phase == OutboxPhase::Deleted {
+            self.declarations.remove(&name);
             self.links.remove_outbox(&name);
             self.paused.remove(&name);
         }
@@ -264,6 +286,8 @@ impl Outboxes {
                 );
             }
         }
+        // These follow the states, because the state of a deleted outbox removes them.
+        rows.extend(self.declarations.records().map(LogRecord::from));
         rows.extend(self.links.iter().map(|input| input.clone().into_record().into()));
         rows.extend(
             self.paused.iter().map(|name| OutboxPaused { name: name.clone(), is_paused: true }.into()),

@@ -122,6 +122,7 @@ kinds! {
     74 0 VersionsRemoved = Registry(RegistryRecord::VersionsRemoved);
     75 0 SubjectConfigured = Registry(RegistryRecord::SubjectConfigured);
     76 0 ContractConfigured = Registry(RegistryRecord::ContractConfigured);
+    77 0 OutboxDeclared = Outboxes(OutboxRecord::Declared);
     80 0 PartitionRestored = Partitions(PartitionRecord::PartitionRestored);
     81 0 BatchesRestored = Partitions(PartitionRecord::BatchesRestored);
     82 0 ProducerRestored = Partitions(PartitionRecord::ProducerRestored);

@@ -611,7 +611,9 @@ fn records() -> Vec<LogRecord> {
         offsets(),
         outboxes(),
     ];
-    [entries.concat(), registry(), rows(), registry_rows(), vec![hidden_topic_row()]].concat()
+    let settings = vec![("k".to_owned(), "v".to_owned())];
+    let declared = vec![ottla_types::record::OutboxDeclared { name: "o".to_owned(), settings }.into()];
+    [entries.concat(), registry(), declared, rows(), registry_rows(), vec![hidden_topic_row()]].concat()
 }
 
 fn rewinds() -> Vec<LogRecord> {

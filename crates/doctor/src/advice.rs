@@ -67,7 +67,7 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
                 .to_owned()
         }
         Code::OutboxUnlimitedWal => {
-            "Set max_slot_wal_keep_size in PostgreSQL. With delete=true, the outbox recovers when its slot \
+            "Set max_slot_wal_keep_size in PostgreSQL. An outbox that deletes its rows recovers when its slot \
              exceeds that limit."
                 .to_owned()
         }

@@ -337,7 +337,9 @@ async fn serve(
         trace: Trace::new(settings.io.trace_bytes),
         faults: faults.clone(),
         #[cfg(feature = "outbox")]
-        outbox_database: Some(Arc::new(crate::outbox::Postgres { settings })),
+        outbox_database: Some(Arc::new(crate::outbox::Postgres {
+            max_message_bytes: settings.io.max_request_bytes,
+        })),
         ..ContextOptions::new(advertised, storage_name(config))
     };
     if let Some(ring) = config.trace {

@@ -9,10 +9,9 @@ mod table_read;
 
 use connection::{Connection, QUERY_TIMEOUT, classify, text_at, value_at, values};
 use ottla_broker::outbox_database::{Call, Connections, Database, DatabaseError};
-use ottla_core::config::Settings;
 use ottla_outbox::{OutboxConfig, ServerHistory};
 use ottla_postgres::Address;
-use ottla_postgres::connection_string::HAS_PASSWORD;
+use ottla_postgres::connection_string::{self, HAS_PASSWORD};
 use ottla_postgres::session::SessionOptions;
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -25,15 +24,12 @@ const ON_DEMAND_DECODING_VERSION: u32 = 190_000;
 /// The SQLSTATE of a missing file.
 const UNDEFINED_FILE: &str = "58P01";
 
-pub(crate) struct Postgres {
-    pub(crate) settings: Settings,
-}
+/// The parameters that make a login use the files of the broker's machine.
+const MACHINE_CREDENTIALS: [&str; 4] = ["passfile", "service", "sslcert", "sslkey"];
 
-/// The settings contain passwords.
-impl std::fmt::Debug for Postgres {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Postgres")
-    }
+#[derive(Debug)]
+pub(crate) struct Postgres {
+    pub(crate) max_message_bytes: usize,
 }
 
 /// A server that takes writes.
@@ -45,9 +41,13 @@ struct Primary {
 }
 
 impl Database for Postgres {
+    fn check(&self, config: &OutboxConfig) -> Result<(), DatabaseError> {
+        address(config).map(drop)
+    }
+
     fn connect(&self, config: Arc<OutboxConfig>) -> Call<'_, Connections> {
         Box::pin(async move {
-            let address = Arc::new(self.address(&config)?);
+            let address = Arc::new(address(&config)?);
             let Primary { options, history, control, replication } =
                 self.find_primary(&address, &config).await?;
             let cleanup = Connection::open(&address, options, &config).await?;
@@ -68,28 +68,33 @@ impl Database for Postgres {
     }
 }
 
-impl Postgres {
-    /// The `PG…` variables and the files in the home directory are left to the WAL.
-    fn address(&self, config: &OutboxConfig) -> Result<Address, DatabaseError> {
-        let variable = |name: &str| match name {
-            "PGPASSWORD" => self.settings.value(&config.key("password")),
-            "PGAPPNAME" => Some(format!("ottla outbox {}", config.name)),
-            _ => None,
-        };
-        Address::parse(self.settings.given(&config.key("url")).unwrap_or_default().trim(), &variable).map_err(
-            |error| {
-                let text = error.to_string();
-                let why = match text.as_str() {
-                    HAS_PASSWORD => {
-                        &format!("it contains a password: move that to {}", config.key("password"))
-                    }
-                    other => other.split(", or set PG").next().unwrap_or(other),
-                };
-                DatabaseError::Setup(format!("{}: {why}", config.key("url")))
-            },
-        )
+/// The `PG…` variables and the files in the home directory are left to the WAL.
+fn address(config: &OutboxConfig) -> Result<Address, DatabaseError> {
+    let wrong = |why: &str| DatabaseError::Setup(format!("{}: {why}", config.key("url")));
+    // A client must not reach a database with the broker's credentials instead of its own.
+    let parameters = connection_string::parse(&config.login.url).unwrap_or_default();
+    if let Some(parameter) =
+        MACHINE_CREDENTIALS.iter().find(|name| config.is_created && parameters.contains_key(**name))
+    {
+        return Err(wrong(&format!(
+            "{parameter} reads a file of the broker, so only an outbox in its startup settings may have it"
+        )));
     }
+    let variable = |name: &str| match name {
+        "PGPASSWORD" => config.login.password.clone(),
+        "PGAPPNAME" => Some(format!("ottla outbox {}", config.name)),
+        _ => None,
+    };
+    Address::parse(&config.login.url, &variable).map_err(|error| match error.to_string().as_str() {
+        HAS_PASSWORD if config.is_created => {
+            wrong("it contains a password: give that separately, with --password-file")
+        }
+        HAS_PASSWORD => wrong(&format!("it contains a password: move that to {}", config.key("password"))),
+        other => wrong(other.split(", or set PG").next().unwrap_or(other)),
+    })
+}
 
+impl Postgres {
     /// A former primary may still be running, so all servers are asked, and the latest timeline wins.
     async fn find_primary(
         &self,
@@ -101,7 +106,8 @@ impl Postgres {
             let options = SessionOptions {
                 server,
                 replicates: false,
-                max_message_bytes: self.settings.io.max_request_bytes,
+                needs_password: config.is_created,
+                max_message_bytes: self.max_message_bytes,
             };
             probes.spawn(probe(Arc::clone(address), options, Arc::clone(config)));
         }

@@ -1,6 +1,8 @@
-//! The settings of one outbox, except those of its connection.
+//! The settings of one outbox.
 
 use crate::format::Format;
+use std::collections::BTreeMap;
+use std::fmt;
 
 /// PostgreSQL silently truncates longer identifiers.
 const MAX_IDENTIFIER_BYTES: usize = 63;
@@ -10,6 +12,12 @@ const MAX_IDENTIFIER_BYTES: usize = 63;
 pub struct OutboxConfig {
     /// The name of the outbox.
     pub name: String,
+    /// Whether a client has created it. Otherwise the broker's startup settings declare it.
+    pub is_created: bool,
+    /// How to reach the database.
+    pub login: Login,
+    /// The other settings that were given, by their keys without the prefix.
+    pub given: BTreeMap<String, String>,
     /// The schema of the table.
     pub schema: String,
     /// The name of the table in that schema.
@@ -40,10 +48,25 @@ pub struct OutboxConfig {
     pub has_tombstones: bool,
     /// What the first start does with the rows in the table.
     pub first_start: FirstStart,
-    /// Whether published rows are deleted.
-    pub deletes: bool,
+    /// Whether published rows are deleted. None leaves that to the table: see [`crate::Table::is_cleaned`].
+    pub deletes: Option<bool>,
     /// `Type:name`.
     pub principal: String,
+}
+
+/// The settings that are never shown, because a wrong URL may contain a password too.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Login {
+    /// A connection string of libpq.
+    pub url: String,
+    /// In clear.
+    pub password: Option<String>,
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Login")
+    }
 }
 
 /// What the first start does with the rows in the table.
@@ -67,13 +90,18 @@ pub struct HeaderColumn {
 }
 
 impl OutboxConfig {
-    /// `setting` gives the value or the default of a broker key.
+    /// Reads settings whose keys lack the prefix. `default` gives the value of a key that is missing.
     ///
     /// # Errors
     /// A message that names the wrong key and what it takes.
-    pub fn read(name: &str, setting: &dyn Fn(&str) -> Option<String>) -> Result<OutboxConfig, String> {
-        let text =
-            |key: &str| setting(&format!("ottla.outbox.{name}.{key}")).unwrap_or_default().trim().to_owned();
+    pub fn read(
+        name: &str,
+        mut given: BTreeMap<String, String>,
+        default: fn(&str) -> &'static str,
+    ) -> Result<OutboxConfig, String> {
+        let url = given.remove("url").unwrap_or_default().trim().to_owned();
+        let login = Login { url, password: given.remove("password") };
+        let text = |key: &str| given.get(key).map_or(default(key), String::as_str).trim().to_owned();
         let optional = |key: &str| Some(text(key)).filter(|value| !value.is_empty());
         let default_name = || format!("ottla_{}", name.to_ascii_lowercase().replace('-', "_"));
         let table = text("table");
@@ -81,6 +109,9 @@ impl OutboxConfig {
         let topic = text("topic");
         let config = OutboxConfig {
             name: name.to_owned(),
+            is_created: false,
+            login,
+            given: given.clone(),
             schema: schema.to_owned(),
             table: table.to_owned(),
             slot: optional("slot").unwrap_or_else(default_name),
@@ -99,7 +130,7 @@ impl OutboxConfig {
                 "now" => FirstStart::Now,
                 _ => FirstStart::Auto,
             },
-            deletes: text("delete").eq_ignore_ascii_case("true"),
+            deletes: text("delete").to_ascii_lowercase().parse().ok(),
             principal: optional("principal").unwrap_or_else(|| format!("User:outbox-{name}")),
             topic,
         };

@@ -12,8 +12,10 @@ pub struct Inspection {
     pub table: Table,
     /// None if the slot is missing, or if PostgreSQL has invalidated it.
     pub slot: Option<Slot>,
-    /// At a first start: another logical slot of the database, if the table has rows.
-    pub earlier_reader: Option<String>,
+    /// At a first start: whether the table has rows.
+    pub has_rows: bool,
+    /// As in [`SlotReport::other_slot`].
+    pub other_slot: Option<String>,
 }
 
 /// Which WAL a server has.
@@ -48,6 +50,10 @@ pub struct Table {
     pub has_offsets: bool,
     /// Whether a trigger keeps others from deleting its rows.
     pub has_guard: bool,
+    /// Whether the relay deletes the published rows. Unless the settings decide that, it does if it has the guard.
+    pub is_cleaned: bool,
+    /// The role that the relay has logged in with.
+    pub role: String,
 }
 
 /// A usable replication slot.

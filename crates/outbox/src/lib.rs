@@ -17,7 +17,7 @@ pub mod start;
 pub mod status;
 
 pub use backlog::{Backlog, Divergence, Transaction};
-pub use config::{FirstStart, HeaderColumn, OutboxConfig};
+pub use config::{FirstStart, HeaderColumn, Login, OutboxConfig};
 pub use database::{Inspection, ServerHistory, Slot, SlotReport, Snapshot, Table};
 pub use event::{Event, InputOffset, Origin, Record, Row};
 pub use format::{ColumnType, Format};

@@ -1,6 +1,7 @@
 //! Quotes names, and writes the SQL that sets up an outbox.
 
 use crate::config::OutboxConfig;
+use ottla_text::shell_word;
 use std::collections::BTreeSet;
 
 /// Each database has one offsets table, whichever outboxes it has.
@@ -42,6 +43,9 @@ pub const GUARD_TRIGGER: &str = "ottla_guard";
 /// A session that sets this to the name of the outbox passes the guard.
 pub const DELETER_SETTING: &str = "ottla.deleter";
 
+/// The role that the SQL is for, unless the user names another.
+pub const DEFAULT_ROLE: &str = "ottla";
+
 /// Quotes a name.
 pub fn identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
@@ -57,29 +61,39 @@ pub fn table_name(config: &OutboxConfig) -> String {
     format!("{}.{}", identifier(&config.schema), identifier(&config.table))
 }
 
+/// The command that prints [`setup`].
+pub fn command(config: &OutboxConfig, role: &str) -> String {
+    const KEYS: [&str; 6] = ["column.", "delete", "headers", "publication", "table", "topic"];
+    let mut command = format!("ottla outbox sql {}", config.name);
+    if role != DEFAULT_ROLE {
+        command += &format!(" --role {}", shell_word(role));
+    }
+    for (key, value) in config.given.iter().filter(|(key, _)| KEYS.iter().any(|start| key.starts_with(start)))
+    {
+        command += &format!(" --config {}", shell_word(format_args!("{key}={value}")));
+    }
+    command
+}
+
 /// Creates the tables and the publication, and grants the relay's `role` what it needs. It can be run again.
 pub fn setup(config: &OutboxConfig, role: &str) -> String {
     let table = table_name(config);
     let schema = identifier(&config.schema);
     let publication = identifier(&config.publication);
     let role = identifier(role);
-    let columns = column_definitions(config).join(",\n    ");
-    let guard = if config.deletes { guard(config) } else { String::new() };
+    let create_table = table_with_guard(config);
     // Any change to an existing publication would count as a lost slot.
-    let publish = literal(&format!(
-        "BEGIN\n    \
-         CREATE PUBLICATION {publication} FOR TABLE {table}, ottla.offsets\n        \
+    let publish = block(&format!(
+        "CREATE PUBLICATION {publication} FOR TABLE {table}, ottla.offsets\n    \
          WITH (publish = 'insert, update', publish_via_partition_root = true);\n\
-         EXCEPTION WHEN duplicate_object THEN NULL;\n\
-         END"
+         EXCEPTION WHEN duplicate_object THEN NULL;"
     ));
     format!(
         "-- Run this as the owner of the database. The relay's role must exist, with LOGIN and REPLICATION.\n\
          BEGIN;\n\
-         CREATE TABLE IF NOT EXISTS {table} (\n    {columns}\n);\n\n\
          {OFFSETS}\n\
-         {guard}\
-         DO {publish};\n\
+         {create_table}\n\
+         {publish}\
          GRANT USAGE ON SCHEMA {schema}, ottla TO {role};\n\
          GRANT SELECT, DELETE ON {table} TO {role};\n\
          GRANT SELECT, INSERT, UPDATE, DELETE ON ottla.offsets TO {role};\n\
@@ -87,7 +101,37 @@ pub fn setup(config: &OutboxConfig, role: &str) -> String {
     )
 }
 
-fn guard(config: &OutboxConfig) -> String {
+/// Runs statements of PL/pgSQL. They may contain any name, so their quotes must occur nowhere inside.
+fn block(statements: &str) -> String {
+    let mut quotes = "$$".to_owned();
+    while statements.contains(&quotes) {
+        quotes.insert(1, 'x');
+    }
+    format!("DO {quotes} BEGIN\n{statements}\nEND {quotes};\n")
+}
+
+fn table_with_guard(config: &OutboxConfig) -> String {
+    let table = table_name(config);
+    let definition = format!("{table} (\n    {}\n);", column_definitions(config).join(",\n    "));
+    let trigger = format!(
+        "CREATE OR REPLACE TRIGGER {GUARD_TRIGGER} BEFORE DELETE OR TRUNCATE ON {table}\n    \
+         FOR EACH STATEMENT EXECUTE FUNCTION ottla.guard({});",
+        literal(&config.name)
+    );
+    match config.deletes {
+        Some(false) => format!("CREATE TABLE IF NOT EXISTS {definition}\n"),
+        Some(true) => format!("{}CREATE TABLE IF NOT EXISTS {definition}\n{trigger}\n", guard_function()),
+        None => format!(
+            "{}-- Only a new table gets the trigger, because it makes the outbox delete the rows that it has published.\n{}",
+            guard_function(),
+            block(&format!(
+                "CREATE TABLE {definition}\n{trigger}\nEXCEPTION WHEN duplicate_table THEN NULL;"
+            ))
+        ),
+    }
+}
+
+fn guard_function() -> String {
     format!(
         "\
 -- The table replaces a lost slot, so a cleanup job must not delete from it.
@@ -100,12 +144,7 @@ BEGIN
     RETURN NULL;
 END
 $$;
-CREATE OR REPLACE TRIGGER {GUARD_TRIGGER} BEFORE DELETE OR TRUNCATE ON {}
-    FOR EACH STATEMENT EXECUTE FUNCTION ottla.guard({});
-
-",
-        table_name(config),
-        literal(&config.name)
+"
     )
 }
 

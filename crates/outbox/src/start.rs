@@ -11,6 +11,8 @@ pub enum Stop {
     ForeignSlot,
     /// There is no state and no slot, and the client of another slot may have published the rows in the table.
     EarlierReader,
+    /// A deleted outbox of the same name may have published the rows in the table.
+    Recreated,
     /// The slot has been confirmed beyond the position.
     SlotAhead,
     /// The slot is missing or invalidated, and the table cannot replace it.
@@ -38,11 +40,16 @@ pub fn decide(
     stored: Option<&OutboxState>,
     found: &Inspection,
 ) -> Result<OutboxState, Stop> {
-    let Some(stored) = stored else {
-        return match (found.slot, &found.earlier_reader, config.first_start) {
-            (Some(_), ..) => Err(Stop::ForeignSlot),
-            (None, Some(_), FirstStart::Auto) => Err(Stop::EarlierReader),
-            _ => Ok(from_table(config, None, found)),
+    let Some(stored) = stored.filter(|stored| stored.phase != OutboxPhase::Deleted) else {
+        let may_repeat = found.has_rows && config.first_start == FirstStart::Auto;
+        return if found.slot.is_some() {
+            Err(Stop::ForeignSlot)
+        } else if may_repeat && stored.is_some_and(|deleted| deleted.source == found.source()) {
+            Err(Stop::Recreated)
+        } else if may_repeat && found.other_slot.is_some() {
+            Err(Stop::EarlierReader)
+        } else {
+            Ok(from_table(stored, found))
         };
     };
     check_source(stored, found)?;
@@ -50,7 +57,7 @@ pub fn decide(
     state.timeline = found.history.timeline;
     state.publication.clone_from(&found.table.publication);
     if stored.phase == OutboxPhase::Recovering {
-        match (config.deletes, stored.table) {
+        match (found.table.is_cleaned, stored.table) {
             // Without `delete`, a recovery commits only at its end, so nothing is published yet.
             (true, TableContent::HasOldRows) => state.table = TableContent::Exact,
             (false, TableContent::Exact | TableContent::LosesRows) => return Err(Stop::RecoveryNeedsDelete),
@@ -58,7 +65,7 @@ pub fn decide(
         }
         return Ok(state);
     }
-    if !config.deletes {
+    if !found.table.is_cleaned {
         state.table = TableContent::HasOldRows;
     }
     let loss = match found.slot {
@@ -116,8 +123,8 @@ pub fn has_former_table(stored: &OutboxState, found: &Inspection) -> bool {
 }
 
 /// The state that publishes all rows in the table.
-pub fn from_table(config: &OutboxConfig, stored: Option<&OutboxState>, found: &Inspection) -> OutboxState {
-    let table = if config.deletes { TableContent::Exact } else { TableContent::HasOldRows };
+pub fn from_table(stored: Option<&OutboxState>, found: &Inspection) -> OutboxState {
+    let table = if found.table.is_cleaned { TableContent::Exact } else { TableContent::HasOldRows };
     OutboxState { phase: OutboxPhase::Recovering, table, ..from_slot(stored, found, Lsn(0)) }
 }
 
@@ -168,13 +175,18 @@ impl Stop {
             Stop::EarlierReader => format!(
                 "the table has rows, and the client of the slot {:?} may have published them. To take that slot \
                  over, set {}. Otherwise, {choice}",
-                found.earlier_reader.as_deref().unwrap_or_default(),
+                found.other_slot.as_deref().unwrap_or_default(),
                 config.key("slot")
             ),
+            Stop::Recreated => {
+                format!(
+                    "the table has rows, and the deleted outbox of this name may have published them: {choice}"
+                )
+            }
             Stop::SlotAhead => format!(
                 "the slot {slot:?} is ahead of the stored position, so the topics may lack rows. The broker was \
                  restored, or something else has used or recreated the slot. {}",
-                if config.deletes {
+                if found.table.is_cleaned {
                     format!("Run {} to publish the rows that remain in the table", resume("table"))
                 } else {
                     format!("Run {} to accept the gap, or {choice}", resume("slot"))

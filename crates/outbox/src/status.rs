@@ -1,12 +1,14 @@
 //! What `ottla outbox` and the broker say to each other inside Kafka's requests.
 //!
 //! A DescribeConfigs for [`RESOURCE_TYPE`] returns a key for each outbox, whose value is its [`Status`] as JSON. An
-//! IncrementalAlterConfigs for that type and the name of an outbox sets [`ACTION_KEY`] to an [`Action`] as JSON.
+//! IncrementalAlterConfigs for that type and the name of an outbox sets [`ACTION_KEY`] to an [`Action`] as JSON. For
+//! [`Action::Create`] and [`Action::Alter`], it also sets or deletes keys `ottla.outbox.NAME.*`.
 //!
 //! If the resource of a DescribeConfigs has a name, which is [`GROUP_PREFIX`] or [`OUTBOX_PREFIX`] and the name of one,
 //! each value is an [`InputPosition`] instead.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Kafka's own resource types are powers of two.
 pub const RESOURCE_TYPE: i8 = 112;
@@ -34,7 +36,7 @@ pub enum State {
     Blocked,
     /// The setup is wrong, or the operator has to decide how to continue.
     Stopped,
-    /// The operator has deleted the outbox, but its settings remain.
+    /// The operator has deleted the outbox, but its startup settings remain.
     Deleted,
     /// It has a position but no settings, so its slot retains WAL without end.
     Unconfigured,
@@ -101,6 +103,15 @@ pub struct Status {
     /// Whether the slot was last seen at the stored position, so that its next client would repeat nothing.
     #[serde(default)]
     pub is_slot_current: bool,
+    /// How many pairs of a topic and a group wait until their positions match.
+    #[serde(default)]
+    pub withheld_inputs: u64,
+    /// Whether a client has created it, and can alter it.
+    #[serde(default)]
+    pub is_created: bool,
+    /// The settings that were given, except the password, and a URL among the startup settings.
+    #[serde(default)]
+    pub settings: BTreeMap<String, String>,
 }
 
 /// A row of `ottla.offsets`.
@@ -124,6 +135,10 @@ pub struct InputPosition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Action {
+    /// Store the settings of a new outbox, and start its relay.
+    Create,
+    /// Change the stored settings, and restart the relay.
+    Alter,
     /// Leave out the database transaction with this id, which blocks the relay.
     Skip(u32),
     /// Stop publishing, and move the slot to the stored position.
@@ -138,6 +153,8 @@ pub enum Action {
     ResumeFromSlot,
     /// Continue with a new slot, and leave out the rows in the table.
     ResumeFromNow,
-    /// Forget the position, and drop the slot if it is the relay's own.
+    /// Drop the slot if it is the relay's own, and forget the position and the stored settings.
     Delete,
+    /// The same, but without connecting to the database.
+    Forget,
 }

@@ -13,21 +13,10 @@ const RELATION: &[u8] = b"R\0\0\0\0s\0t\0d\0\x02\0i\0\0\0\0\x19\0\0\0\0\0v\0\0\0
 const INSERT: &[u8] = b"I\0\0\0\0N\0\x02t\0\0\0\x0242t\0\0\0\x08\\x00ff41";
 
 fn config(more: &[(&str, &str)]) -> Arc<OutboxConfig> {
-    let usual = [
-        ("table", "t"),
-        ("topic", "events"),
-        ("column.id", "i"),
-        ("column.key", "i"),
-        ("column.value", "v"),
-        ("delete", "true"),
-    ];
-    let setting = |key: &str| {
-        more.iter()
-            .chain(&usual)
-            .find(|(name, _)| key == format!("ottla.outbox.o.{name}"))
-            .map(|(_, value)| value.to_string())
-    };
-    Arc::new(OutboxConfig::read("o", &setting).unwrap())
+    let usual =
+        [("table", "t"), ("topic", "events"), ("column.id", "i"), ("column.key", "i"), ("column.value", "v")];
+    let given = usual.iter().chain(more).map(|(key, value)| (key.to_string(), value.to_string()));
+    Arc::new(OutboxConfig::read("o", given.collect(), |_| "").unwrap())
 }
 
 fn decode(format: &str, insert: &[u8], is_truncated: bool) -> Result<Row, DecodeError> {
@@ -140,6 +129,7 @@ fn a_relay_continues_only_where_that_is_exact() {
             ..Inspection::default()
         };
         found.history.forks.insert(0, Lsn(20));
+        found.table.is_cleaned = true;
         let mut stored =
             OutboxState { table: TableContent::Exact, horizon: Lsn(20), ..from_slot(None, &found, Lsn(10)) };
         change(&mut stored, &mut found);
@@ -163,9 +153,36 @@ fn a_relay_continues_only_where_that_is_exact() {
 
 #[test]
 fn a_recovery_that_deletes_cannot_finish_without_deleting() {
-    let found = Inspection::default();
+    let mut found = Inspection::default();
+    found.table.is_cleaned = true;
     let begun = decide(&config(&[]), None, &found).unwrap();
-    assert_eq!(decide(&config(&[("delete", "false")]), Some(&begun), &found), Err(Stop::RecoveryNeedsDelete));
+    found.table.is_cleaned = false;
+    assert_eq!(decide(&config(&[]), Some(&begun), &found), Err(Stop::RecoveryNeedsDelete));
+}
+
+#[test]
+fn an_outbox_that_is_created_again_asks_before_it_repeats_the_rows_of_its_table() {
+    let start = |first_start, has_rows, oid| {
+        let found =
+            Inspection { has_rows, table: Table { oid, ..Table::default() }, ..Inspection::default() };
+        let deleted = OutboxState { phase: OutboxPhase::Deleted, first_id_list: 7, ..OutboxState::default() };
+        decide(&config(&[("start", first_start)]), Some(&deleted), &found).map(|state| state.first_id_list)
+    };
+    assert_eq!(start("auto", true, 0), Err(Stop::Recreated));
+    assert_eq!([start("auto", false, 0), start("auto", true, 1), start("table", true, 0)], [Ok(7); 3]);
+}
+
+#[test]
+fn the_command_for_the_sql_has_the_settings_that_change_it_and_no_secret() {
+    let config =
+        config(&[("table", "my orders"), ("password", "hunter2"), ("url", "hunter2"), ("slot", "s")]);
+    let flags =
+        "--config 'column.id=i' --config 'column.key=i' --config 'column.value=v' --config 'table=my orders'";
+    assert_eq!(
+        sql::command(&config, "relay"),
+        format!("ottla outbox sql o --role relay {flags} --config 'topic=events'")
+    );
+    assert!(!format!("{config:?}").contains("hunter2"));
 }
 
 #[test]

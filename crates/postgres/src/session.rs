@@ -30,6 +30,8 @@ pub struct SessionOptions {
     pub server: usize,
     /// Whether the session also takes the commands of logical replication.
     pub replicates: bool,
+    /// Refuses a server that lets the session in without its password, because it trusts this machine.
+    pub needs_password: bool,
     /// Of a larger message, only the beginning is kept.
     pub max_message_bytes: usize,
 }

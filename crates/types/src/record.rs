@@ -50,8 +50,8 @@ pub use offsets::{
     OffsetsStaged, StagedRestored,
 };
 pub use outbox::{
-    Lsn, OutboxLink, OutboxLinkChanged, OutboxPaused, OutboxPhase, OutboxPosition, OutboxRecord,
-    OutboxSource, OutboxStaged, OutboxState, OutboxUpdated, TableContent,
+    Lsn, OutboxDeclared, OutboxLink, OutboxLinkChanged, OutboxPaused, OutboxPhase, OutboxPosition,
+    OutboxRecord, OutboxSource, OutboxStaged, OutboxState, OutboxUpdated, TableContent,
 };
 pub use partition::{
     AbortedRestored, AbortedTransaction, BatchAppended, BatchPlace, BatchReferenced, BatchesAdopted,
@@ -228,6 +228,7 @@ records! {
         Staged(OutboxStaged),
         LinkChanged(OutboxLinkChanged),
         Paused(OutboxPaused),
+        Declared(OutboxDeclared),
     }
     Acls(AclRecord) {
         AclsChanged(AclsChanged),

@@ -5,7 +5,8 @@ use crate::random::Random;
 use ottla_broker::host::{drive, replay};
 use ottla_bucket::MemoryBucket;
 use ottla_core::Shard;
-use ottla_store::{BucketOptions, Location, Medium, MemoryMedium, OpenError, Restore};
+use ottla_store::testing::FaultMedium;
+use ottla_store::{BucketOptions, Location, Medium, MemoryMedium, OpenError, Restore, mark_as_copy, promote};
 use ottla_types::Millis;
 use std::sync::Arc;
 
@@ -33,7 +34,7 @@ pub(crate) fn connect(
         delete_delay: ms(random.pick(&[0, 0, 1000])),
         ..BucketOptions::new(bucket.client(), random.next())
     };
-    if plan.seed.is_multiple_of(2) { Location::Bucket(options) } else { Location::Archived(disk, options) }
+    if plan.has_archive() { Location::Archived(disk, options) } else { Location::Bucket(options) }
 }
 
 /// Checks that the bucket alone gives a folder on which a broker starts, with every segment and run that it needs.
@@ -49,4 +50,20 @@ pub(crate) fn check_restore(bucket: &MemoryBucket, plan: &Plan) -> Result<(), Op
         true => Ok(()),
         false => Err(OpenError::Refused("the folder has another state than the bucket")),
     }
+}
+
+/// Does what `ottla restore --resume` does. Returns the new disk, and the state on it.
+pub(crate) fn resume_archive(
+    bucket: &MemoryBucket,
+    plan: &Plan,
+    seed: u64,
+) -> Result<(FaultMedium, Shard), OpenError> {
+    let client = bucket.connect(|_| {}).client();
+    let disk = FaultMedium::new(seed);
+    mark_as_copy(&disk)?;
+    let mut shard = Shard::new(plan.host().settings);
+    let restore = Restore::replay(&client, &|_| {}, &mut |item| replay(&mut shard, &item))?;
+    restore.copy(Arc::new(disk.clone()), &|from, to| shard.partitions().needs_log(from, to), None)?;
+    promote(&disk, false)?;
+    Ok((disk, shard))
 }

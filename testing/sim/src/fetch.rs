@@ -116,7 +116,11 @@ impl Cursor {
                     }
                     code if is_passing(code) => continue,
                     // The position is in the lost part of the log.
-                    ErrorCode::OFFSET_OUT_OF_RANGE if client.world.plan.has_recoveries() => continue,
+                    ErrorCode::OFFSET_OUT_OF_RANGE
+                        if client.world.plan.has_recoveries() || client.world.plan.has_chain() =>
+                    {
+                        continue;
+                    }
                     code => {
                         let text = format!("{}: Fetch of {place:?} from {from} is answered", client.name);
                         client.world.find(format!("{text} {}", code.name()));

@@ -11,6 +11,7 @@
 
 mod backups;
 mod bucket;
+mod chain;
 mod client;
 mod cluster;
 mod crash_points;
@@ -102,6 +103,8 @@ pub const EARLY_ACK_SEEDS: u64 = 10_000_000_000;
 pub const RECOVERY_SEEDS: u64 = 11_000_000_000;
 /// The first seed with an outbox. Of four seeds, two have a disk, one a cluster, and one a cluster with a WAL.
 pub const OUTBOX_SEEDS: u64 = 12_000_000_000;
+/// The first seed in which rows go from a database back to it, while the disk is replaced from its archive.
+pub const CHAIN_SEEDS: u64 = 13_000_000_000;
 
 /// The result of a seed.
 #[derive(Clone, Debug)]
@@ -168,6 +171,8 @@ async fn play(seed: u64, text: bool) -> Report {
     create_topics(&world, &mut random).await;
     if world.plan.has_recoveries() {
         recoveries::exercise(&world, &mut random).await;
+    } else if world.plan.has_chain() {
+        chain::exercise(&world, &mut random).await;
     } else {
         exercise(&world, &mut random).await;
     }
@@ -338,6 +343,7 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("early acknowledgements", get(&figures.early_acks)),
         ("records recovered from a witness", get(&figures.recovered_records)),
         ("outbox rows", get(&figures.outbox_rows)),
+        ("records applied to the database", get(&figures.applied_records)),
         ("outbox recoveries", get(&figures.outbox_recoveries)),
         ("fetches of readers", get(&figures.reads)),
         ("audits of the table", get(&figures.audits)),

@@ -2,6 +2,7 @@
 
 use crate::backups::Backup;
 use crate::jobs::step_jobs;
+use crate::lock::hold;
 use crate::order::{Fate, Order};
 use crate::past::{Past, Sampler, difference};
 use crate::pipe::Latency;
@@ -131,6 +132,7 @@ impl Machine {
                     count(&self.world.figures.power);
                     self.medium = self.medium.crash();
                 }
+                Fate::Restored if self.world.plan.has_chain() => self.restore_archive(),
                 Fate::Restored => self.restore_backup(),
                 Fate::Power | Fate::Killed | Fate::Stopped => self.medium = self.medium.restart(),
             }
@@ -142,7 +144,27 @@ impl Machine {
 
     fn restore_backup(&mut self) {
         let Some(backup) = &self.backup else { return };
-        self.medium = backup.restore(&self.world, self.random.next());
+        let disk = backup.restore(&self.world, self.random.next());
+        self.replace_disk(disk);
+    }
+
+    fn restore_archive(&mut self) {
+        let Some(bucket) = &self.bucket else { return };
+        match bucket::resume_archive(bucket, &self.world.plan, self.random.next()) {
+            // A projection is protected only once the archive knows it.
+            Ok((_, shard)) if shard.outboxes().links().is_empty() => self.medium = self.medium.restart(),
+            Ok((disk, _)) => {
+                // No client can tell how far the archive reaches.
+                hold(&self.world.recoveries).lost_times.push(0..self.world.stamp());
+                count(&self.world.figures.recoveries);
+                self.replace_disk(disk);
+            }
+            Err(error) => self.world.find(format!("the archive cannot be resumed: {error}")),
+        }
+    }
+
+    fn replace_disk(&mut self, disk: FaultMedium) {
+        self.medium = disk;
         self.dumps.clear();
         // The first start on it is often interrupted.
         if self.random.per_mille(500) {
@@ -241,7 +263,8 @@ impl Machine {
             self.disconnect_after(steps);
         }
         let mut options = self.world.plan.host();
-        options.log.copy_nonce = self.backup.as_ref().map(|_| self.random.next());
+        let may_be_copy = self.backup.is_some() || self.world.plan.has_chain();
+        options.log.copy_nonce = may_be_copy.then(|| self.random.next());
         let opened = host::drive(location, options, self.wall.now());
         match opened {
             Ok(driven) => {

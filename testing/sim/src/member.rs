@@ -95,6 +95,11 @@ impl Member {
         true
     }
 
+    /// Whether a classic member has been silent for so long that its session could have expired.
+    pub(crate) fn is_overdue(&self) -> bool {
+        self.heartbeater.is_none() && self.heard.elapsed() > ms(SESSION / 4 * 3)
+    }
+
     /// An answer says that the generation is over.
     pub(crate) fn lose(&mut self) {
         self.joined = false;

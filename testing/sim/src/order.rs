@@ -23,7 +23,7 @@ pub(crate) enum Order {
     Pause(u64),
     /// A backup of the disk is made.
     BackUp,
-    /// The broker is killed, and starts on the last backup.
+    /// The broker is killed, and starts on the last backup, or on a disk that continues its archive.
     Restore,
 }
 
@@ -34,7 +34,7 @@ pub(crate) enum Fate {
     Power,
     /// The process is killed.
     Killed,
-    /// The process is killed, and the last backup replaces its disk.
+    /// The process is killed, and the last backup or the archive replaces its disk.
     Restored,
     /// The process stops cleanly.
     Stopped,

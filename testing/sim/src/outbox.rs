@@ -59,7 +59,7 @@ async fn write(world: Arc<World>, number: usize, mut random: Random) {
     }
 }
 
-async fn replicate(world: &World, mut random: Random) {
+pub(crate) async fn replicate(world: &World, mut random: Random) {
     loop {
         let is_stalled = !world.is_calm() && random.per_mille(5);
         rest(&mut random, if is_stalled { 5000 } else { 30 }).await;
@@ -68,7 +68,7 @@ async fn replicate(world: &World, mut random: Random) {
 }
 
 /// Without deletions, the slot must survive.
-async fn strike(world: &World, mut random: Random) {
+pub(crate) async fn strike(world: &World, mut random: Random) {
     let deletes = world.plan.deletes_outbox_rows();
     loop {
         let longest = random.pick(&[1000, 10_000]);

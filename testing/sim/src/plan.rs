@@ -3,8 +3,8 @@
 use crate::pipe::Latency;
 use crate::random::Random;
 use crate::{
-    BUCKET_SEEDS, EARLY_ACK_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS, NETWORKED_SEEDS,
-    OUTBOX_SEEDS, RECOVERY_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS, WAL_SEEDS,
+    BUCKET_SEEDS, CHAIN_SEEDS, EARLY_ACK_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS,
+    NETWORKED_SEEDS, OUTBOX_SEEDS, RECOVERY_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS, WAL_SEEDS,
 };
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
@@ -242,7 +242,8 @@ impl Plan {
             LATE_BATCHES_SEEDS..EARLY_ACK_SEEDS => self.aborts_without_flush(Purge::SeveralBatches, c),
             EARLY_ACK_SEEDS..RECOVERY_SEEDS => self.early_acks(c),
             RECOVERY_SEEDS..OUTBOX_SEEDS => self.recoveries(c),
-            OUTBOX_SEEDS.. => self.outbox(c),
+            OUTBOX_SEEDS..CHAIN_SEEDS => self.outbox(c),
+            CHAIN_SEEDS.. => self.recoveries(c),
         }
         self.crew.registrars = if (REGISTRY_SEEDS..WAL_SEEDS).contains(&seed) { 3 } else { 0 };
     }
@@ -353,8 +354,8 @@ impl Plan {
         (EARLY_ACK_SEEDS..RECOVERY_SEEDS).contains(&self.seed)
     }
 
-    /// The clients are those of [`crate::recoveries`]. Other faults are rare, so that groups and producers last from a
-    /// backup until its restoration.
+    /// The clients are those of [`crate::recoveries`] or [`crate::chain`]. Other faults are rare, so that groups and
+    /// producers last from a backup until its restoration.
     fn recoveries(&mut self, c: &mut Random) {
         self.crew = Crew { ops: 40, ..NO_CLIENTS };
         self.faults = Faults {
@@ -388,12 +389,16 @@ impl Plan {
         self.seed >= OUTBOX_SEEDS
     }
 
+    pub(crate) fn has_chain(&self) -> bool {
+        self.seed >= CHAIN_SEEDS
+    }
+
     pub(crate) fn deletes_outbox_rows(&self) -> bool {
         self.seed % 5 != 4
     }
 
     pub(crate) fn changes_publication(&self) -> bool {
-        self.seed.is_multiple_of(3)
+        self.seed.is_multiple_of(3) && !self.has_chain()
     }
 
     /// In a third of the clusters, the topics take the paths in turn, so that transactions span them.
@@ -474,7 +479,13 @@ impl Plan {
     pub(crate) fn has_bucket(&self) -> bool {
         (BUCKET_SEEDS..TAKEOVER_SEEDS).contains(&self.seed)
             || (history_of(self.seed).is_some() && self.seed % 4 < 2)
+            || self.has_chain()
             || self.cluster.is_some()
+    }
+
+    /// Whether the bucket is the archive of a disk.
+    pub(crate) fn has_archive(&self) -> bool {
+        self.seed % 2 == 1 || self.has_chain()
     }
 
     /// Whether every read of the storage succeeds.

@@ -1,7 +1,7 @@
 //! The broker's data directory is replaced by earlier backups while its clients keep running (C-51). No client is told,
 //! and each continues from what it has in memory for as long as the broker lets it.
 
-mod pipeline;
+pub(crate) mod pipeline;
 mod writers;
 
 use crate::client::{Client, LATEST};
@@ -21,7 +21,7 @@ use tokio::time::{sleep, timeout};
 
 const ROUNDS: usize = 4;
 /// The longest time from the last write until the pipeline has processed everything.
-const CATCH_UP_LIMIT: Duration = Duration::from_secs(600);
+pub(crate) const CATCH_UP_LIMIT: Duration = Duration::from_secs(600);
 
 /// Runs the clients and the recoveries, and notes the final records.
 pub(crate) async fn exercise(world: &Arc<World>, random: &mut Random) {
@@ -62,7 +62,8 @@ pub(crate) async fn exercise(world: &Arc<World>, random: &mut Random) {
     }
 }
 
-async fn audit(client: &mut Client) {
+/// Waits for the pipeline, and notes the final records.
+pub(crate) async fn audit(client: &mut Client) {
     let input = read_all(client, IN).await;
     for place in places(&client.world, IN) {
         let last = input.iter().filter(|record| record.place == place).map(|record| record.offset).max();
@@ -79,7 +80,7 @@ async fn audit(client: &mut Client) {
     history.others = others.into_iter().map(|record| record.name).collect();
 }
 
-fn places(world: &World, topic: usize) -> Vec<Place> {
+pub(crate) fn places(world: &World, topic: usize) -> Vec<Place> {
     (0..world.plan.partitions).map(|partition| Place { topic, partition }).collect()
 }
 

@@ -122,6 +122,7 @@ pub(crate) struct Figures {
     /// Input that a worker has passed over after a failed transaction.
     pub(crate) skipped_records: AtomicU64,
     pub(crate) outbox_rows: AtomicU64,
+    pub(crate) applied_records: AtomicU64,
     pub(crate) outbox_recoveries: AtomicU64,
     pub(crate) restores: AtomicU64,
     pub(crate) restored_aborts: AtomicU64,

@@ -137,6 +137,14 @@ fn c_51_clients_that_keep_running_through_recoveries_lose_only_the_end_of_the_lo
 }
 
 #[test]
+fn each_order_gets_one_invoice_while_the_disk_is_replaced_from_its_archive() {
+    let totals = totals(ottla_sim::CHAIN_SEEDS, 2);
+    for name in ["recoveries", "records applied to the database"] {
+        assert!(totals[name] > 0, "no {name}");
+    }
+}
+
+#[test]
 fn an_outbox_publishes_each_row_once_while_the_broker_and_the_database_fail() {
     let totals = totals(ottla_sim::OUTBOX_SEEDS, 2);
     for name in ["outbox rows", "outbox recoveries", "power failures"] {

@@ -203,7 +203,7 @@ async fn alter(
     for one in asked {
         let resource = key(&one);
         if one.resource_type == OUTBOX {
-            results.push(ResourceResult::new(resource, outbox::act(ctx, session, &one, validate_only).await));
+            results.push(ResourceResult::new(resource, outbox::act(ctx, session, one, validate_only).await));
             continue;
         }
         let keys: Vec<Text> = one.ops.iter().map(|(key, ..)| key.clone()).collect();

@@ -1,4 +1,5 @@
 //! Relays outbox tables to topics. Each outbox has a task, which starts over from the stored state after any failure.
+//! This file starts and ends those tasks as the outboxes are created, altered and deleted.
 //!
 //! `docs/internals/outbox.md` explains the design.
 
@@ -7,6 +8,7 @@ mod attempt;
 mod batches;
 mod checkup;
 mod cleaner;
+mod declarations;
 mod encoding;
 mod halt;
 mod inputs;
@@ -17,138 +19,77 @@ mod pump;
 mod relay;
 mod reporter;
 mod slot;
+mod supervisor;
 
 use crate::context::Context;
-use crate::context::outboxes::ActionRequest;
-use halt::Halt;
-use ottla_core::Shard;
-use ottla_core::config::split_outbox_key;
-use ottla_outbox::OutboxConfig;
-use ottla_outbox::status::{Action, State};
-use ottla_types::record::OutboxPhase;
-use publisher::Publisher;
-use relay::Relay;
+use crate::host::HostError;
+use declarations::Declaration;
 use reporter::Reporter;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::mpsc::Receiver;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::task::{AbortHandle, JoinSet};
 
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
-
-/// Runs the relays until it is dropped.
+/// Runs the relays until it is dropped, or until the host ends.
 pub(super) async fn run(ctx: &Arc<Context>) {
-    let mut configs = read_configs(ctx);
-    let Ok(started) = ctx.host.peek(|shard, _, _| started_outboxes(shard)).await else { return };
-    for name in started {
-        let why = format!(
-            "the outbox has a position, but this node has no settings for it, and its slot retains WAL. Restore \
-             ottla.outbox.{name}.url, or drop the slot and run `ottla outbox delete {name}`"
-        );
-        configs.entry(name).or_insert(Err(Halt::Pause(State::Unconfigured, why)));
-    }
-    let mut tasks = JoinSet::new();
-    for (name, config) in configs {
-        let (live, requests) = ctx.relays.register(&name, config.as_ref().ok().cloned());
-        let reporter = Reporter::new(Arc::clone(ctx), name, live);
-        let publisher = Publisher::new(reporter.clone());
-        reporter.interrupted();
-        let serving = inputs::keep_served(reporter.clone());
-        tasks.spawn(async move { _ = serving.await });
-        match config {
-            Ok(config) => tasks.spawn(supervise(Relay::new(config, reporter, publisher), requests)),
-            Err(halt) => tasks.spawn(stand_by(halt, reporter, publisher, requests)),
-        };
-    }
-    while tasks.join_next().await.is_some() {}
-}
-
-/// The outboxes whose slots belong to this log.
-fn started_outboxes(shard: &Shard) -> Vec<String> {
-    let has_slot = |phase: OutboxPhase| phase != OutboxPhase::Deleted && !phase.is_held();
-    let started = shard.outboxes().iter().filter(|(_, outbox)| has_slot(outbox.state.phase));
-    started.map(|(name, _)| name.clone()).collect()
-}
-
-fn read_configs(ctx: &Context) -> BTreeMap<String, Result<Arc<OutboxConfig>, Halt>> {
-    let settings = &ctx.given_settings;
-    let names =
-        BTreeSet::from_iter(settings.all_given().keys().filter_map(|key| Some(split_outbox_key(key)?.0)));
-    let mut slots = BTreeMap::new();
-    let mut read = |name| {
-        let config = OutboxConfig::read(name, &|key| settings.value(key))?;
-        let url = settings
-            .given(&config.key("url"))
-            .ok_or_else(|| format!("set {} on every node", config.key("url")))?;
-        match slots.insert((url, config.slot.clone()), name) {
-            Some(other) => {
-                Err(format!("the outbox {other} uses the same slot: change {}", config.key("slot")))
-            }
-            None => Ok(Arc::new(config)),
-        }
-    };
-    names.into_iter().map(|name| (name.to_owned(), read(name).map_err(Halt::stopped))).collect()
-}
-
-async fn supervise(mut relay: Relay, mut requests: Receiver<ActionRequest>) {
-    loop {
-        let (action, caller) = tokio::select! {
+    let Some(mut requests) = ctx.relays.take_change_requests() else { return };
+    let mut tasks = Tasks { ctx, running: BTreeMap::new(), set: JoinSet::new() };
+    while tasks.update().await.is_ok() {
+        tokio::select! {
             biased;
-            Some(request) = requests.recv() => request,
-            () = retry(&mut relay) => return,
-        };
-        relay.reporter.interrupted();
-        let outcome = relay.act(action).await;
-        // A caller that is gone needs no reply.
-        let _ = caller.send(outcome.map_err(|halt| halt.to_string()));
-    }
-}
-
-/// Ends only with the host. Even a stopped relay keeps trying, so that it continues once the cause is fixed.
-async fn retry(relay: &mut Relay) {
-    let mut pause = FIRST_PAUSE;
-    loop {
-        let commits = relay.publisher.commits;
-        let outcome = relay.attempt().await;
-        relay.reporter.interrupted();
-        let Err(halt) = outcome else { continue };
-        // Consumers must not wait for a half-published transaction while the database is away.
-        if matches!(halt, Halt::HostGone) || matches!(relay.publisher.reset().await, Err(Halt::HostGone)) {
-            return;
-        }
-        relay.reporter.halted(&halt);
-        pause = if relay.publisher.commits > commits { FIRST_PAUSE } else { LONGEST_PAUSE.min(2 * pause) };
-        sleep(pause).await;
-    }
-}
-
-/// Stands in for the relay of an outbox whose settings are wrong or missing.
-async fn stand_by(
-    halt: Halt,
-    reporter: Reporter,
-    mut publisher: Publisher,
-    mut requests: Receiver<ActionRequest>,
-) {
-    // The previous leader may have left a transaction open.
-    while !matches!(publisher.reset().await, Err(Halt::HostGone)) {
-        reporter.halted(&halt);
-        let Ok(Some((action, caller))) = timeout(LONGEST_PAUSE, requests.recv()).await else { continue };
-        let outcome = match (action, &halt) {
-            (Action::Delete, Halt::Pause(State::Unconfigured, _)) => {
-                publisher.forget().await.map_err(|why| why.to_string())
+            Some(_) = tasks.set.join_next() => {}
+            request = requests.recv() => {
+                let Some((change, caller)) = request else { return };
+                let (name, restarts) = (change.name.clone(), !change.validate_only);
+                let outcome = declarations::change(ctx, change).await;
+                if restarts && outcome.is_ok() {
+                    tasks.stop(&name).await;
+                    // The caller expects to find the new relay. The loop notices a host that has ended.
+                    let _ = tasks.update().await;
+                }
+                // A caller that is gone needs no reply.
+                let _ = caller.send(outcome);
             }
-            _ => Err(halt.to_string()),
-        };
-        if outcome.is_ok() {
-            requests.close();
-            reporter.enter(State::Deleted, None);
         }
-        let _ = caller.send(outcome);
-        if requests.is_closed() {
-            return;
+    }
+}
+
+struct Tasks<'a> {
+    ctx: &'a Arc<Context>,
+    running: BTreeMap<String, (AbortHandle, Reporter)>,
+    set: JoinSet<()>,
+}
+
+impl Tasks<'_> {
+    /// Gives each outbox a task, and removes the traces of those that were deleted.
+    async fn update(&mut self) -> Result<(), HostError> {
+        let declared = declarations::all(self.ctx).await?;
+        let is_gone = |name: &&String| !declared.iter().any(|(known, _)| known == *name);
+        for name in Vec::from_iter(self.running.keys().filter(is_gone).cloned()) {
+            self.stop(&name).await;
         }
+        for (name, declaration) in declared {
+            if !self.running.contains_key(&name) {
+                self.start(name, &declaration);
+            }
+        }
+        Ok(())
+    }
+
+    fn start(&mut self, name: String, declaration: &Declaration) {
+        let config = declaration.read(self.ctx, &name).map(Arc::new);
+        let (live, requests) = self.ctx.relays.register(&name, config.as_ref().ok().cloned());
+        let reporter = Reporter::new(Arc::clone(self.ctx), name.clone(), live);
+        reporter.update(|status| declaration.describe(status));
+        let task = self.set.spawn(supervisor::run(config, reporter.clone(), requests));
+        self.running.insert(name, (task, reporter));
+    }
+
+    /// A relay may end at any point, as it does in a crash. Its successor aborts what it has left open.
+    async fn stop(&mut self, name: &str) {
+        let Some((task, reporter)) = self.running.remove(name) else { return };
+        task.abort();
+        while !task.is_finished() && self.set.join_next().await.is_some() {}
+        reporter.resolve_findings();
+        self.ctx.relays.remove(name);
     }
 }

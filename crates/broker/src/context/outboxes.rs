@@ -5,6 +5,7 @@ mod lag;
 pub(crate) use lag::Lag;
 
 use super::Context;
+use ottla_core::config::OutboxSettings;
 use ottla_outbox::OutboxConfig;
 use ottla_outbox::status::{Action, Status};
 use ottla_sync::Mutex;
@@ -14,6 +15,20 @@ use tokio::sync::{mpsc, oneshot};
 
 /// An operator's action, and where to send its outcome or the reason for refusing it.
 pub(crate) type ActionRequest = (Action, oneshot::Sender<Result<(), String>>);
+
+/// A request to create an outbox, or to alter its settings.
+#[derive(Default)]
+pub(crate) struct SettingsChange {
+    pub(crate) name: String,
+    pub(crate) creates: bool,
+    /// The password is in clear.
+    pub(crate) set: OutboxSettings,
+    pub(crate) deleted: Vec<String>,
+    pub(crate) validate_only: bool,
+}
+
+/// A change, and where to send its outcome or the reason for refusing it.
+pub(crate) type ChangeRequest = (SettingsChange, oneshot::Sender<Result<(), String>>);
 
 /// The status of a relay, which the relay keeps up to date.
 #[derive(Debug, Default)]
@@ -31,10 +46,38 @@ struct RelayHandle {
 }
 
 /// The relays by name. A relay leaves by dropping its receiver.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Relays(Arc<Mutex<BTreeMap<String, RelayHandle>>>);
+#[derive(Clone, Debug)]
+pub(crate) struct Relays {
+    handles: Arc<Mutex<BTreeMap<String, RelayHandle>>>,
+    changes: mpsc::Sender<ChangeRequest>,
+    /// It waits here until the relays start, because a client may be faster.
+    change_requests: Arc<Mutex<Option<mpsc::Receiver<ChangeRequest>>>>,
+}
+
+impl Default for Relays {
+    fn default() -> Relays {
+        let (changes, requests) = mpsc::channel(1);
+        Relays { handles: Arc::default(), changes, change_requests: Arc::new(Mutex::new(Some(requests))) }
+    }
+}
 
 impl Relays {
+    /// Only the first call gets them.
+    pub(crate) fn take_change_requests(&self) -> Option<mpsc::Receiver<ChangeRequest>> {
+        self.change_requests.lock().take()
+    }
+
+    /// Returns once the change is durable and its relay has been started, or once it has been refused.
+    pub(crate) async fn change(&self, change: SettingsChange) -> Result<(), String> {
+        let (caller, outcome) = oneshot::channel();
+        self.changes.send((change, caller)).await.map_err(|_| "this node is no longer the leader")?;
+        outcome.await.map_err(|_| "this node is no longer the leader, so the outcome is unknown")?
+    }
+
+    pub(crate) fn remove(&self, name: &str) {
+        self.handles.lock().remove(name);
+    }
+
     pub(crate) fn register(
         &self,
         name: &str,
@@ -43,23 +86,23 @@ impl Relays {
         let status = Status { name: name.to_owned(), ..Status::default() };
         let live = Arc::new(Mutex::new(LiveStatus { status, lag: Lag::default() }));
         let (actions, requests) = mpsc::channel(1);
-        self.0.lock().insert(name.to_owned(), RelayHandle { config, live: Arc::clone(&live), actions });
+        self.handles.lock().insert(name.to_owned(), RelayHandle { config, live: Arc::clone(&live), actions });
         (live, requests)
     }
 
     /// The settings of each relay that has valid ones.
     pub(crate) fn configs(&self) -> Vec<Arc<OutboxConfig>> {
-        self.0.lock().values().filter_map(|relay| relay.config.clone()).collect()
+        self.handles.lock().values().filter_map(|relay| relay.config.clone()).collect()
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<(Arc<OutboxConfig>, Arc<Mutex<LiveStatus>>)> {
-        self.0.lock().get(name).and_then(|relay| Some((relay.config.clone()?, Arc::clone(&relay.live))))
+        self.handles.lock().get(name).and_then(|relay| Some((relay.config.clone()?, Arc::clone(&relay.live))))
     }
 
     /// Returns once the relay has carried out the action, or has refused it.
     pub(crate) async fn act(&self, name: &str, action: Action) -> Result<(), String> {
         const UNKNOWN: &str = "the leader has no outbox with this name";
-        let actions = self.0.lock().get(name).map(|relay| relay.actions.clone()).ok_or(UNKNOWN)?;
+        let actions = self.handles.lock().get(name).map(|relay| relay.actions.clone()).ok_or(UNKNOWN)?;
         let (caller, outcome) = oneshot::channel();
         actions.send((action, caller)).await.map_err(|_| UNKNOWN)?;
         outcome.await.map_err(|_| "the relay has ended, so the outcome is unknown")?
@@ -75,6 +118,6 @@ impl Context {
             let lag_ms = live.lag.since().and_then(|since| u64::try_from(now.since(since).0).ok());
             Status { lag_ms: lag_ms.unwrap_or(0), ..live.status.clone() }
         };
-        self.relays.0.lock().values().filter(|relay| !relay.actions.is_closed()).map(status).collect()
+        self.relays.handles.lock().values().filter(|relay| !relay.actions.is_closed()).map(status).collect()
     }
 }

@@ -38,4 +38,8 @@ impl Crypto for AwsLc {
     fn encode_password(&self, given: &Settings, key: &str, value: &str) -> Result<String, String> {
         password_encoder::encode(given, key, value)
     }
+
+    fn decode_password(&self, given: &Settings, key: &str, stored: &str) -> Result<String, String> {
+        password_encoder::decode(given, key, stored)
+    }
 }

@@ -71,6 +71,12 @@ pub(crate) trait Crypto: Sync {
     /// # Errors
     /// A text for the operator.
     fn encode_password(&self, given: &Settings, key: &str, value: &str) -> Result<String, String>;
+
+    /// The inverse of [`Crypto::encode_password`].
+    ///
+    /// # Errors
+    /// A text for the operator.
+    fn decode_password(&self, given: &Settings, key: &str, stored: &str) -> Result<String, String>;
 }
 
 /// The TLS of one listener.

@@ -1,23 +1,29 @@
-//! `ottla outbox`: sets up outbox tables in PostgreSQL, and shows and steers their relays.
+//! `ottla outbox`: creates outboxes, and shows and steers their relays.
+
+mod settings;
 
 use crate::connection::Connect;
-use crate::failure::{Failure, in_one_line, refused};
+use crate::failure::{Failure, refused};
 use crate::output::advice::with_connection;
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use clap::{Args, Subcommand, ValueEnum};
 use ottla_admin::outboxes;
 use ottla_client::{Client, Node};
-use ottla_core::config::split_outbox_key;
-use ottla_node::Config;
 use ottla_outbox::status::{Action, InputPosition, State, Status};
-use ottla_outbox::{OutboxConfig, sql};
 use ottla_wire::ErrorCode;
 use serde_json::json;
+use settings::{Alter, Changes, Create, Sql};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// How long `create` and `alter` wait for the result of the relay's first attempt.
+const START_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Publish the rows of an outbox table in PostgreSQL exactly once.
 ///
-/// The settings ottla.outbox.NAME.* of `ottla serve` define an outbox. Apache Kafka does not support this.
+/// The settings ottla.outbox.NAME.* of `ottla serve` can also declare an outbox. Apache Kafka does not support this.
 #[derive(Args)]
 pub(crate) struct Outbox {
     #[command(flatten)]
@@ -29,10 +35,12 @@ pub(crate) struct Outbox {
 #[derive(Subcommand)]
 enum Command {
     Sql(Sql),
+    Create(Create),
+    Alter(Alter),
     /// Show the state, the lag and the retained WAL, or why a relay has stopped and how to fix it.
     #[command(visible_aliases = ["list", "ls"])]
     Describe {
-        /// The outbox [default: all]
+        /// The outbox, whose settings are then shown too [default: all]
         name: Option<String>,
     },
     /// Leave out the whole database transaction that blocks the relay. Its rows stay in the table.
@@ -61,11 +69,13 @@ enum Command {
         #[arg(long, value_enum)]
         from: Option<Source>,
     },
-    /// Forget the position, and drop the replication slot if it is the outbox's own. Run this before you remove the
-    /// settings.
+    /// Delete the outbox and its position, and drop the replication slot if it is the outbox's own.
     Delete {
         /// The outbox.
         name: String,
+        /// Leave the database alone. The slot then retains PostgreSQL's log until you drop it.
+        #[arg(long)]
+        keep_slot: bool,
     },
 }
 
@@ -79,58 +89,85 @@ enum Source {
     Now,
 }
 
-/// Print the SQL that creates the table, the publication and ottla.advance_offset. This needs no broker.
-#[derive(Args)]
-struct Sql {
-    /// The outbox.
-    name: String,
-    /// The database role that the relay logs in with.
-    #[arg(long, default_value = "ottla")]
-    role: String,
-    /// A setting that differs from its default, as for `ottla serve`; may be repeated.
-    #[arg(long, value_name = "KEY=VALUE")]
-    set: Vec<String>,
-}
-
 impl Outbox {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
-        let name = match &self.command {
+        let (name, outcome) = match &self.command {
             Command::Sql(sql) => return sql.run(out),
-            Command::Describe { name } => name.as_deref(),
-            Command::Skip { name }
-            | Command::Pause { name }
-            | Command::Repair { name, .. }
-            | Command::Resume { name, .. }
-            | Command::Delete { name } => Some(name.as_str()),
+            Command::Describe { name } => return self.describe(name.as_deref(), out).await,
+            Command::Repair { name, dry_run } => {
+                let (client, _) = self.find(name).await?;
+                return repair(&client, name, *dry_run, self.connect.is_json(), out).await;
+            }
+            Command::Create(create) => (&create.name, self.create(create).await?),
+            Command::Alter(alter) => {
+                let (client, _) = self.find(&alter.name).await?;
+                let state = configure(&client, &alter.name, Action::Alter, alter.changes()?).await?;
+                (&alter.name, format!("altered; it is {state}"))
+            }
+            Command::Skip { name } => (name, self.act(name, skip).await?),
+            Command::Pause { name } => {
+                (name, self.act(name, |_| Ok((Action::Pause, "paused".to_owned()))).await?)
+            }
+            Command::Resume { name, from } => (name, self.act(name, |_| Ok(resume(*from))).await?),
+            Command::Delete { name, keep_slot } => {
+                (name, self.act(name, |status| Ok(delete(status, *keep_slot))).await?)
+            }
         };
-        let client = self.connect.client().await?;
-        let statuses = statuses(&client, name).await?;
-        let (action, outcome) = match self.command {
-            Command::Sql(_) | Command::Describe { .. } => {
-                return describe(&statuses, self.connect.is_json(), out);
-            }
-            Command::Skip { .. } => skip(&statuses[0])?,
-            Command::Pause { .. } => (Action::Pause, "paused".to_owned()),
-            Command::Repair { dry_run, .. } => {
-                return repair(&client, &statuses[0].name, dry_run, self.connect.is_json(), out).await;
-            }
-            Command::Resume { from: Some(from), .. } => from.action(),
-            Command::Resume { from: None, .. } => {
-                (Action::Resume, "resumes from its stored position".to_owned())
-            }
-            Command::Delete { .. } => delete(&statuses[0]),
-        };
-        let name = &statuses[0].name;
-        act(&client, name, action).await?;
         if self.connect.is_json() {
             return Ok(out.json(&json!([{ "name": name, "outcome": outcome }]))?);
         }
-        Ok(out.line(format!("outbox {name} {outcome}"))?)
+        Ok(out.line(with_connection(&format!("outbox {name} {outcome}")))?)
+    }
+
+    async fn find(&self, name: &str) -> Result<(Client, Status), Failure> {
+        let client = self.connect.client().await?;
+        let status = status(&client, name).await?;
+        Ok((client, status))
+    }
+
+    /// `choose` returns the action, and the words for its success.
+    async fn act(
+        &self,
+        name: &str,
+        choose: impl FnOnce(&Status) -> Result<(Action, String), Failure>,
+    ) -> Result<String, Failure> {
+        let (client, status) = self.find(name).await?;
+        let (action, outcome) = choose(&status)?;
+        send(&client, name, action, Changes::new()).await?;
+        Ok(outcome)
+    }
+
+    async fn create(&self, create: &Create) -> Result<String, Failure> {
+        let changes = create.changes()?;
+        let client = self.connect.client().await?;
+        let exists = |status: &Status| status.name == create.name && status.state != State::Unconfigured;
+        if statuses(&client).await?.iter().any(exists) && create.if_not_exists {
+            return Ok("already exists".to_owned());
+        }
+        Ok(format!("created; it is {}", configure(&client, &create.name, Action::Create, changes).await?))
+    }
+
+    async fn describe(&self, name: Option<&str>, out: &mut Out) -> Result<(), Failure> {
+        let json = self.connect.is_json();
+        let Some(name) = name else {
+            return print(&statuses(&self.connect.client().await?).await?, json, out);
+        };
+        let (_, status) = self.find(name).await?;
+        print(std::slice::from_ref(&status), json, out)?;
+        if !json && !status.settings.is_empty() {
+            out.line("")?;
+            let heading = if status.is_created { "SETTING" } else { "STARTUP-SETTING" };
+            out.table(
+                &[heading, "VALUE"],
+                &Vec::from_iter(status.settings.into_iter().map(|(key, value)| vec![key, value])),
+            )?;
+        }
+        Ok(())
     }
 }
 
-async fn act(client: &Client, name: &str, action: Action) -> Result<(), Failure> {
-    for result in client.call(Node::Any, outboxes::act(name, action)).await?.responses {
+async fn send(client: &Client, name: &str, action: Action, changes: Changes) -> Result<(), Failure> {
+    for result in client.call(Node::Any, outboxes::act(name, action, &changes)).await?.responses {
         match (ErrorCode(result.error_code), result.error_message.as_deref()) {
             (ErrorCode::INVALID_REQUEST, Some(why)) => return Err(Failure::new(why)),
             (code, why) => refused(code.0, "IncrementalAlterConfigs", || format!("outbox {name}"), why)
@@ -138,6 +175,19 @@ async fn act(client: &Client, name: &str, action: Action) -> Result<(), Failure>
         }
     }
     Ok(())
+}
+
+/// Returns the state of the new relay, in words. One that has stopped is no failure, because it keeps trying.
+async fn configure(client: &Client, name: &str, action: Action, changes: Changes) -> Result<String, Failure> {
+    send(client, name, action, changes).await?;
+    let deadline = Instant::now() + START_TIMEOUT;
+    loop {
+        let Status { state, reason, .. } = status(client, name).await?;
+        if !matches!(state, State::Starting | State::Recovering) || Instant::now() >= deadline {
+            return Ok(reason.map_or(state.name().to_owned(), |reason| format!("{}: {reason}", state.name())));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
 }
 
 async fn repair(
@@ -158,7 +208,7 @@ async fn repair(
     } else if dry_run {
         say("dry run: nothing was changed");
     } else {
-        act(client, name, Action::Repair).await?;
+        send(client, name, Action::Repair, Changes::new()).await?;
     }
     out.objects(json, &["group", "topic", "partition", "previous", "offset"], &rows)?;
     say(
@@ -167,45 +217,23 @@ async fn repair(
     Ok(())
 }
 
-impl Sql {
-    fn run(&self, out: &mut Out) -> Result<(), Failure> {
-        if split_outbox_key(&format!("ottla.outbox.{}.url", self.name))
-            .is_none_or(|(name, _)| name != self.name)
-        {
-            return Err(Failure::usage(
-                "the name of an outbox has 1 to 57 letters, digits, hyphens and underscores",
-            ));
-        }
-        let mut config = Config::default();
-        for setting in &self.set {
-            let (key, value) =
-                setting.split_once('=').ok_or_else(|| Failure::usage("--set takes KEY=VALUE"))?;
-            config.set("--set", key, value).map_err(|error| Failure::usage(in_one_line(error)))?;
-        }
-        let settings = config.settings().map_err(|error| Failure::usage(in_one_line(error)))?;
-        let outbox = OutboxConfig::read(&self.name, &|key| settings.value(key)).map_err(Failure::usage)?;
-        Ok(out.text(&sql::setup(&outbox, &self.role))?)
-    }
-}
-
-impl Source {
-    fn action(self) -> (Action, String) {
-        let (action, outcome) = match self {
-            Source::Table => (
-                Action::ResumeFromTable,
-                "resumes from the table: published rows that were kept there are repeated, and unpublished rows that were deleted are lost",
-            ),
-            Source::Slot => (
-                Action::ResumeFromSlot,
-                "resumes from the slot: rows that it has passed are not published, and the last transactions of its previous client may be repeated",
-            ),
-            Source::Now => (
-                Action::ResumeFromNow,
-                "resumes from now: the rows that are already in the table are not published",
-            ),
-        };
-        (action, outcome.to_owned())
-    }
+fn resume(from: Option<Source>) -> (Action, String) {
+    let (action, outcome) = match from {
+        None => (Action::Resume, "resumes from its stored position"),
+        Some(Source::Table) => (
+            Action::ResumeFromTable,
+            "resumes from the table: published rows that were kept there are repeated, and unpublished rows that were deleted are lost",
+        ),
+        Some(Source::Slot) => (
+            Action::ResumeFromSlot,
+            "resumes from the slot: rows that it has passed are not published, and the last transactions of its previous client may be repeated",
+        ),
+        Some(Source::Now) => (
+            Action::ResumeFromNow,
+            "resumes from now: the rows that are already in the table are not published",
+        ),
+    };
+    (action, outcome.to_owned())
 }
 
 fn skip(status: &Status) -> Result<(Action, String), Failure> {
@@ -223,20 +251,23 @@ fn skip(status: &Status) -> Result<(Action, String), Failure> {
     }
 }
 
-fn delete(status: &Status) -> (Action, String) {
+fn delete(status: &Status, keep_slot: bool) -> (Action, String) {
     let outcome = match status.state {
         _ if status.is_held => "deleted from this copy; the original keeps its slot",
         State::Unconfigured => {
             "deleted; it has no settings, so drop its slot yourself with pg_drop_replication_slot"
         }
+        _ if keep_slot => {
+            "deleted; its slot retains PostgreSQL's log until it has a new client, or until you drop it"
+        }
         _ if !status.owns_slot => "deleted; a slot that is not its own stays in place",
+        _ if status.is_created => "deleted, and its slot dropped",
         _ => "deleted, and its slot dropped; you can remove its settings",
     };
-    (Action::Delete, outcome.to_owned())
+    (if keep_slot { Action::Forget } else { Action::Delete }, outcome.to_owned())
 }
 
-/// With a name, the result has exactly one status.
-async fn statuses(client: &Client, name: Option<&str>) -> Result<Vec<Status>, Failure> {
+async fn statuses(client: &Client) -> Result<Vec<Status>, Failure> {
     let response = client.call(Node::Any, outboxes::describe()).await?;
     if response
         .results
@@ -246,18 +277,20 @@ async fn statuses(client: &Client, name: Option<&str>) -> Result<Vec<Status>, Fa
         return Err(Failure::new("you may not describe outboxes")
             .remedy("This needs the Describe permission on the cluster."));
     }
-    let all =
-        outboxes::statuses(&response).ok_or_else(|| Failure::new("this broker does not support outboxes"))?;
-    let Some(name) = name else { return Ok(all) };
-    let unknown = || {
-        Failure::new(format!("there is no outbox {name:?}"))
-            .remedy(format!("Start the broker with ottla.outbox.{name}.url."))
-            .suggest(name, all.iter().map(|status| &status.name))
-    };
-    Ok(vec![all.iter().find(|status| status.name == name).ok_or_else(unknown)?.clone()])
+    outboxes::statuses(&response).ok_or_else(|| Failure::new("this broker does not support outboxes"))
 }
 
-fn describe(statuses: &[Status], json: bool, out: &mut Out) -> Result<(), Failure> {
+async fn status(client: &Client, name: &str) -> Result<Status, Failure> {
+    let all = statuses(client).await?;
+    let unknown = || {
+        Failure::new(format!("there is no outbox {name:?}"))
+            .remedy("`ottla outbox list` shows the existing ones.")
+            .suggest(name, all.iter().map(|status| &status.name))
+    };
+    all.iter().find(|status| status.name == name).cloned().ok_or_else(unknown)
+}
+
+fn print(statuses: &[Status], json: bool, out: &mut Out) -> Result<(), Failure> {
     let columns = [
         "name",
         "state",

@@ -3,11 +3,11 @@
 mod applied;
 mod store;
 
+use crate::arguments::password;
 use crate::arguments::wal::WalFlags;
 use crate::connection::Connect;
 use crate::failure::Failure;
 use crate::output::out::Out;
-use crate::output::terminal::HiddenInput;
 use applied::AppliedPasswords;
 use clap::{Args, Subcommand, ValueEnum};
 use ottla_admin::users;
@@ -15,8 +15,6 @@ use ottla_auth::scram::Mechanism;
 use ottla_auth::secret::Secret;
 use ottla_node::{Config, NewUser, UserView};
 use serde_json::{Value, json};
-use std::fs::File;
-use std::io::{BufReader, IsTerminal};
 use std::path::PathBuf;
 use store::UserStore;
 
@@ -171,37 +169,12 @@ impl User {
 impl Add {
     fn user(&self) -> Result<NewUser, Failure> {
         users::check_name(&self.name).map_err(Failure::new)?;
-        let password = self.password()?;
+        let password = Secret::new(password::read(self.password_file.as_deref())?);
         let mechanism = match self.mechanism {
             Some(ScramName::ScramSha256) => Mechanism::Sha256,
             Some(ScramName::ScramSha512) | None => Mechanism::Sha512,
         };
         Ok(NewUser { name: self.name.clone(), mechanism, iterations: self.iterations, password })
-    }
-
-    /// The first line of the file, or of standard input.
-    fn password(&self) -> Result<Secret, Failure> {
-        let read = match &self.password_file {
-            Some(path) => {
-                let name = path.display().to_string();
-                let file = File::open(path).map_err(|error| Failure::new(format!("{name}: {error}")))?;
-                ottla_text::first_line(&name, BufReader::new(file))
-            }
-            None => {
-                let _hidden = std::io::stdin().is_terminal().then(|| {
-                    let hidden = HiddenInput::begin();
-                    eprintln!("Type the password and press Enter:");
-                    hidden
-                });
-                ottla_text::first_line("standard input", std::io::stdin().lock())
-            }
-        };
-        let password = read.map_err(|error| Failure::new(error.to_string()))?;
-        if password.is_empty() {
-            return Err(Failure::new("the password is empty")
-                .remedy("Put it on the first line of the password file or of standard input."));
-        }
-        Ok(Secret::new(password))
     }
 }
 

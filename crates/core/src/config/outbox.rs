@@ -1,7 +1,12 @@
-//! The keys of outboxes. They can only be set at startup, so that no client can make the broker connect anywhere.
+//! The keys of outboxes. They are not part of the broker's dynamic configuration: a client sets them for an outbox that
+//! it has created.
 
-use super::check::Kind;
+use super::check::{ConfigError, Kind};
 use super::key::BrokerKey;
+use std::collections::BTreeMap;
+
+/// The settings of one outbox, by their keys without the prefix `ottla.outbox.NAME.`.
+pub type OutboxSettings = BTreeMap<String, String>;
 
 const PREFIX: &str = "ottla.outbox.";
 /// With the prefix `ottla_`, a name still fits into an identifier of PostgreSQL.
@@ -41,9 +46,9 @@ pub(super) const OUTBOX_KEYS: &[BrokerKey] = &[
     key("ottla.outbox.NAME.column.value", Kind::Text, "payload", "the column with the record's value"),
     key(
         "ottla.outbox.NAME.delete",
-        Kind::Boolean,
-        "false",
-        "whether to delete published rows, which lets the outbox recover from a lost replication slot",
+        Kind::OneOfAnyCase(&["auto", "true", "false"]),
+        "auto",
+        "whether to delete published rows, which lets the outbox recover from a lost slot; `auto` does if the table has its trigger",
     ),
     key(
         "ottla.outbox.NAME.headers",
@@ -103,7 +108,32 @@ pub(super) const OUTBOX_KEYS: &[BrokerKey] = &[
 /// Splits `ottla.outbox.NAME.REST` into the name of the outbox and the rest.
 pub fn split_outbox_key(key: &str) -> Option<(&str, &str)> {
     let (name, rest) = key.strip_prefix(PREFIX)?.split_once('.')?;
-    let is_legal = (1..=MAX_NAME_BYTES).contains(&name.len())
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte));
-    is_legal.then_some((name, rest))
+    is_outbox_name(name).then_some((name, rest))
+}
+
+/// Whether an outbox can have this name.
+pub fn is_outbox_name(name: &str) -> bool {
+    (1..=MAX_NAME_BYTES).contains(&name.len())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
+}
+
+/// The keys without their prefix.
+pub fn outbox_keys() -> impl Iterator<Item = (&'static str, &'static BrokerKey)> {
+    OUTBOX_KEYS.iter().filter_map(|key| Some((split_outbox_key(key.name)?.1, key)))
+}
+
+/// The default of a key without its prefix. It is empty if there is none.
+pub fn outbox_default(key: &str) -> &'static str {
+    outbox_keys().find(|(name, _)| *name == key).map_or("", |(_, key)| key.default)
+}
+
+/// Checks a key without its prefix, and its value if it has one.
+///
+/// # Errors
+/// The key is unknown, or does not take this value.
+pub fn check_outbox_setting(key: &str, value: Option<&str>) -> Result<(), ConfigError> {
+    let (_, known) = outbox_keys()
+        .find(|(name, _)| *name == key)
+        .ok_or_else(|| ConfigError::UnknownKey(key.to_owned()))?;
+    value.map_or(Ok(()), |value| known.kind.check(key, value))
 }

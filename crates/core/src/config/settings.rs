@@ -4,6 +4,7 @@ use super::broker::find;
 use super::group::GroupSettings;
 use super::io::IoSettings;
 use super::memory::{MemoryPlan, Process};
+use super::outbox::{OutboxSettings, split_outbox_key};
 use super::threads::{IO_THREADS, NETWORK_THREADS, ThreadPlan};
 use ottla_types::Millis;
 use std::collections::BTreeMap;
@@ -165,6 +166,17 @@ impl Settings {
     /// All explicitly configured values, by key.
     pub fn all_given(&self) -> &BTreeMap<String, String> {
         &self.given
+    }
+
+    /// The outboxes that these settings declare, by name.
+    pub fn outboxes(&self) -> BTreeMap<String, OutboxSettings> {
+        let mut outboxes = BTreeMap::<String, OutboxSettings>::new();
+        for (key, value) in self.all_given() {
+            if let Some((name, rest)) = split_outbox_key(key) {
+                outboxes.entry(name.to_owned()).or_default().insert(rest.to_owned(), value.clone());
+            }
+        }
+        outboxes
     }
 
     /// The explicitly configured value of a key.

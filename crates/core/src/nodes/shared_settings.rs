@@ -66,6 +66,10 @@ pub fn shared_settings(
             "ottla.sasl.close.revoked" => "false".to_owned(),
             _ => value_in(&defaults),
         };
+        // For the same reason, an outbox that does not delete counts as one that decides by its table.
+        if key.name == "ottla.outbox.NAME.delete" && value == "false" {
+            continue;
+        }
         // Keep a per-listener key even at its default, because it may override a different value set for all listeners.
         if !name.starts_with("listener.name.") && value == omitted {
             continue;
@@ -272,6 +276,7 @@ mod tests {
             ("num.partitions", " +3"),
             ("delete.topic.enable", "TRUE"),
             ("node.id", "7"),
+            ("ottla.outbox.shop.delete", "False"),
             ("max.connections", "5"),
             ("num.io.threads", "5"),
             ("ottla.recent.bytes", "5"),

@@ -1,7 +1,7 @@
 //! The groups that keep their positions in the database of an outbox, by input topic.
 
 use ottla_types::record::{OutboxLink, OutboxLinkChanged};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The memory of a link without its texts and offsets, in bytes.
 const LINK_BYTES: usize = 512;
@@ -20,7 +20,7 @@ pub struct LinkedInput {
 impl LinkedInput {
     pub(crate) fn bytes(&self) -> usize {
         let texts = self.topic.len() + self.group_id.len() + self.link.outbox.len();
-        LINK_BYTES + 2 * texts + size_of_val(&self.link.recovered_ends[..])
+        LINK_BYTES + 3 * texts + size_of_val(&self.link.recovered_ends[..])
     }
 
     pub(crate) fn into_record(self) -> OutboxLinkChanged {
@@ -32,6 +32,7 @@ impl LinkedInput {
 #[derive(Debug, Default)]
 pub struct Links {
     by_topic: BTreeMap<String, BTreeMap<String, LinkedInput>>,
+    topics_by_group: BTreeMap<String, BTreeSet<String>>,
     bytes: usize,
 }
 
@@ -53,7 +54,11 @@ impl Links {
 
     /// Those of one group.
     pub fn of_group(&self, group_id: &str) -> impl Iterator<Item = &LinkedInput> {
-        self.by_topic.values().filter_map(move |groups| groups.get(group_id))
+        self.topics_by_group
+            .get(group_id)
+            .into_iter()
+            .flatten()
+            .filter_map(move |topic| self.get(topic, group_id))
     }
 
     /// Those of one outbox.
@@ -71,14 +76,22 @@ impl Links {
 
     pub(super) fn apply(&mut self, OutboxLinkChanged { topic, group_id, link }: &OutboxLinkChanged) {
         let groups = self.by_topic.entry(topic.clone()).or_default();
+        let topics = self.topics_by_group.entry(group_id.clone()).or_default();
         self.bytes -= groups.remove(group_id).map_or(0, |input| input.bytes());
         if let Some(link) = link {
             let input =
                 LinkedInput { topic: topic.clone(), group_id: group_id.clone(), link: (**link).clone() };
             self.bytes += input.bytes();
             groups.insert(group_id.clone(), input);
-        } else if groups.is_empty() {
+            topics.insert(topic.clone());
+            return;
+        }
+        topics.remove(topic);
+        if groups.is_empty() {
             self.by_topic.remove(topic);
+        }
+        if topics.is_empty() {
+            self.topics_by_group.remove(group_id);
         }
     }
 

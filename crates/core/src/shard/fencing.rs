@@ -43,7 +43,7 @@ impl Shard {
     /// and loses their records if they were aborted.
     pub fn has_transactional_clients(&self) -> bool {
         let has_outbox = self.outboxes().iter().any(|(_, outbox)| outbox.state.phase != OutboxPhase::Deleted);
-        has_outbox || self.transactions.count() > 0
+        has_outbox || self.outboxes().declarations().iter().next().is_some() || self.transactions.count() > 0
     }
 
     /// Makes the next block of producer ids begin at a distance that depends on `nonce`. If the log was taken back

@@ -7,8 +7,8 @@ use crate::memory::Growth;
 use crate::nodes::OUTBOX_LINKS_LEVEL;
 use crate::offsets::{self, TopicOffsets};
 use crate::outboxes::{
-    AdvanceOutbox, LinkInputs, OutboxChangeReply, OutboxCommand, OutboxError, OutboxReply, PauseOutbox,
-    id_list_bytes,
+    AdvanceOutbox, DeclareError, LinkInputs, OutboxChangeReply, OutboxCommand, OutboxError, OutboxReply,
+    PauseOutbox, id_list_bytes,
 };
 use crate::partitions::Partition;
 use crate::transactions::{MarkerContext, TransactionCheck, TransactionClaim, outbox_transactional_id};
@@ -28,6 +28,11 @@ impl Shard {
                 let reply = self.advance_outbox(now, advance, out);
                 out.reply(ticket, reply);
             }
+            OutboxCommand::DeclareOutbox(declare, ticket) if self.nodes.allows(OUTBOX_LINKS_LEVEL) => {
+                let reply = self.outboxes.declarations().declare(declare, out);
+                out.reply(ticket, reply);
+            }
+            OutboxCommand::DeclareOutbox(_, ticket) => out.reply(ticket, Err(DeclareError::Level)),
             OutboxCommand::PauseOutbox(PauseOutbox(paused), ticket)
                 if self.nodes.allows(OUTBOX_LINKS_LEVEL) =>
             {

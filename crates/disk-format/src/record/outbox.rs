@@ -3,8 +3,8 @@
 use super::field::{DecodeError, Field, Reader, fields};
 use crate::span::FieldValue;
 use ottla_types::record::{
-    OutboxLink, OutboxLinkChanged, OutboxPaused, OutboxPhase, OutboxPosition, OutboxSource, OutboxStaged,
-    OutboxState, OutboxUpdated, TableContent,
+    OutboxDeclared, OutboxLink, OutboxLinkChanged, OutboxPaused, OutboxPhase, OutboxPosition, OutboxSource,
+    OutboxStaged, OutboxState, OutboxUpdated, TableContent,
 };
 
 /// Stores an enum as one byte.
@@ -56,6 +56,7 @@ fields! {
     OutboxLink { outbox, topic_id, is_stale, recovered_ends }
     OutboxLinkChanged { topic, group_id, link }
     OutboxPaused { name, is_paused }
+    OutboxDeclared { name, settings }
 }
 
 #[cfg(test)]
@@ -117,6 +118,11 @@ pub(crate) mod tests {
             });
             round_trip(&OutboxLinkChanged { topic: name.clone(), group_id: name.clone(), link }.into())?;
             round_trip(&OutboxPaused { name, is_paused: flag }.into())?;
+        }
+
+        #[test]
+        fn a_declaration_is_read_as_written(name in ".{0,8}", settings in prop::collection::vec((".{0,8}", ".{0,8}"), 0..4)) {
+            round_trip(&OutboxDeclared { name, settings }.into())?;
         }
     }
 }

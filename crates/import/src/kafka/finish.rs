@@ -108,7 +108,7 @@ impl Importer {
                 State::Deleted | State::Unconfigured => {}
                 State::Paused if status.is_slot_current => self.report.leave_out(
                     format!("the outbox {name}"),
-                    format!("give the copy its settings, and run `ottla outbox resume {name} --from slot`"),
+                    format!("create it on the copy with the same settings, and run `ottla outbox resume {name} --from slot`"),
                 ),
                 State::Paused => {
                     return Err(ImportFailure::new(format!(

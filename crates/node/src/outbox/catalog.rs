@@ -5,7 +5,7 @@
 use super::connection::{Connection, Values, text_at, value_at};
 use ottla_broker::outbox_database::DatabaseError;
 use ottla_outbox::Table;
-use ottla_outbox::sql::{GUARD_TRIGGER, identifier, literal, table_name};
+use ottla_outbox::sql::{self, GUARD_TRIGGER, identifier, literal, table_name};
 use std::sync::Arc;
 
 /// Only this order column may be missing, because the tables of Debezium's users don't have it.
@@ -41,10 +41,10 @@ impl Connection {
         let config = Arc::clone(&self.config);
         let name = table_name(&config);
         let publication = identifier(&config.publication);
+        let command = sql::command(&config, &self.role);
         let missing = |what: String, key| {
             DatabaseError::Setup(format!(
-                "{what} does not exist: create it as `ottla outbox sql {}` shows, or change {}",
-                config.name,
+                "{what} does not exist: create it as `{command}` shows, or change {}",
                 config.key(key)
             ))
         };
@@ -77,7 +77,17 @@ impl Connection {
         require(!relation.is_partitioned || text_at(&options, 3) == "t", || {
             alter("sends rows under the names of partitions", "SET (publish_via_partition_root = true)")
         })?;
-        relation.check_access(&name, config.deletes)?;
+        let deleter = self.guarding_outbox(relation.oid).await?;
+        let has_guard = deleter.as_ref() == Some(&config.name);
+        let is_cleaned = config.deletes.unwrap_or(has_guard);
+        if let Some(other) = deleter.filter(|_| is_cleaned && !has_guard) {
+            return Err(DatabaseError::Setup(format!(
+                "only the outbox {other} may delete from {name}. Turn off {}, or if this outbox replaces that one, run \
+                 the SQL of `{command}`",
+                config.key("delete")
+            )));
+        }
+        relation.check_access(&name, is_cleaned)?;
         offsets.iter().try_for_each(|offsets| offsets.check_access("ottla.offsets", false))?;
 
         let mut table = Table {
@@ -85,20 +95,30 @@ impl Connection {
             oid: relation.oid,
             publication: format!("{}/{}", text_at(&options, 0), relation.membership),
             has_offsets: offsets.is_some(),
+            has_guard,
+            is_cleaned,
+            role: self.role.clone(),
             ..Table::default()
         };
         self.check_columns(&mut table).await?;
-        if config.deletes {
-            self.check_deletion(&mut table).await?;
+        if is_cleaned {
+            self.check_replica_identity(&table).await?;
         }
         Ok(table)
     }
 
-    async fn check_deletion(&mut self, table: &mut Table) -> Result<(), DatabaseError> {
+    /// The outbox that the table's trigger allows to delete.
+    async fn guarding_outbox(&mut self, table: u32) -> Result<Option<String>, DatabaseError> {
         let query = format!(
-            "SELECT (SELECT split_part(encode(tgargs, 'escape'), '\\', 1) FROM pg_trigger \
-                     WHERE tgrelid = c.oid AND tgname = '{GUARD_TRIGGER}' AND tgenabled IN ('O', 'A')), \
-                 c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid \
+            "SELECT split_part(encode(tgargs, 'escape'), '\\', 1) FROM pg_trigger \
+             WHERE tgrelid = {table} AND tgname = '{GUARD_TRIGGER}' AND tgenabled IN ('O', 'A')"
+        );
+        Ok(self.all(&query).await?.pop().and_then(|mut row| row.pop()))
+    }
+
+    async fn check_replica_identity(&mut self, table: &Table) -> Result<(), DatabaseError> {
+        let query = format!(
+            "SELECT c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid \
                      AND (indisreplident OR indisprimary AND c.relreplident = 'd')), \
                  EXISTS (SELECT FROM pg_publication p WHERE pubdelete AND (puballtables \
                      OR EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = p.oid AND prrelid = c.oid) \
@@ -108,17 +128,8 @@ impl Connection {
             table.oid
         );
         let row = self.one(&query).await?;
-        let (name, deleter) = (table_name(&self.config), text_at(&row, 0));
-        table.has_guard = !deleter.is_empty();
-        require(!table.has_guard || deleter == self.config.name, || {
-            format!(
-                "only the outbox {deleter} may delete from {name}. Turn off {}, or if this outbox replaces that one, \
-                 run the SQL of `ottla outbox sql {}`",
-                self.config.key("delete"),
-                self.config.name
-            )
-        })?;
-        require(text_at(&row, 1) == "t" || text_at(&row, 2) == "f", || {
+        let name = table_name(&self.config);
+        require(text_at(&row, 0) == "t" || text_at(&row, 1) == "f", || {
             format!(
                 "PostgreSQL refuses to delete from {name}, because it has no replica identity. Add a primary key, or \
                  run ALTER TABLE {name} REPLICA IDENTITY FULL"
@@ -198,7 +209,7 @@ impl Connection {
             table.not_null_columns.extend((text_at(column, 2) == "t").then(|| name.to_owned()));
         }
         let id = find("column.id", &config.id_column)?;
-        require(!config.deletes || text_at(id, 4) == "t", || {
+        require(!table.is_cleaned || text_at(id, 4) == "t", || {
             format!(
                 "deleting rows needs a primary key or a unique index on the column {}",
                 identifier(&config.id_column)

@@ -36,6 +36,7 @@ pub(super) struct Connection {
     pub(super) session: Session,
     pub(super) config: Arc<OutboxConfig>,
     pub(super) server: ServerRun,
+    pub(super) role: String,
 }
 
 impl Connection {
@@ -51,14 +52,20 @@ impl Connection {
                 None => DatabaseError::Unavailable(format!("PostgreSQL at {server}: {error}")),
             }
         })?;
-        let mut connection = Connection { session, config: Arc::clone(config), server: ServerRun::default() };
+        let mut connection = Connection {
+            session,
+            config: Arc::clone(config),
+            server: ServerRun::default(),
+            role: String::new(),
+        };
         connection
             .all(&format!("{SESSION_SETTINGS}; SET {DELETER_SETTING} = {}", literal(&config.name)))
             .await?;
         let run = connection
-            .one("SELECT current_setting('server_version_num'), pg_postmaster_start_time()")
+            .one("SELECT current_setting('server_version_num'), pg_postmaster_start_time(), current_user")
             .await?;
         connection.server = ServerRun { version: value_at(&run, 0)?, start_time: value_at(&run, 1)? };
+        connection.role = value_at(&run, 2)?;
         Ok(connection)
     }
 
@@ -115,6 +122,11 @@ fn login_advice(error: &SessionError, options: SessionOptions, config: &OutboxCo
     match error {
         SessionError::Connection(error) => match error.kind() {
             ErrorKind::PermissionDenied => check("password"),
+            ErrorKind::Unsupported if config.is_created => Some(
+                "An outbox that a client has created must log in with its password. Require scram-sha-256 in \
+                 pg_hba.conf, or declare the outbox in the broker's startup settings"
+                    .to_owned(),
+            ),
             ErrorKind::InvalidInput | ErrorKind::InvalidData => check("url"),
             _ => None,
         },

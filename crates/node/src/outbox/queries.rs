@@ -3,12 +3,24 @@
 use super::connection::{Connection, QUERY_TIMEOUT, classify, text_at, unexpected, value_at};
 use super::table_read::{column_list, mapping};
 use ottla_broker::outbox_database::{Call, DatabaseError, Queries};
-use ottla_outbox::sql::{identifier, literal, table_name};
+use ottla_outbox::sql::{self, identifier, literal, table_name};
 use ottla_outbox::{HEARTBEAT_PREFIX, InputOffset, Row, Slot, SlotReport, Snapshot, Table};
 use ottla_types::record::Lsn;
 
 /// Slot names are shared by all databases of a server, and by physical replication.
 pub(super) const IS_OURS: &str = "database = current_database() AND plugin = 'pgoutput' AND NOT two_phase";
+
+impl Connection {
+    async fn change_positions(&mut self, statement: String) -> Result<(), DatabaseError> {
+        self.all(&statement).await.map(drop).map_err(|error| match error {
+            DatabaseError::Setup(why) => DatabaseError::Setup(format!(
+                "{why}. Run the SQL of `{}` again, which lets the relay change ottla.offsets",
+                sql::command(&self.config, &self.role)
+            )),
+            other => other,
+        })
+    }
+}
 
 impl Queries for Connection {
     fn table(&mut self) -> Call<'_, Table> {
@@ -131,7 +143,7 @@ impl Queries for Connection {
             InputOffset::COLUMNS.join(", "),
             Vec::from_iter(values).join(",")
         );
-        Box::pin(async move { self.all(&query).await.map(drop) })
+        Box::pin(self.change_positions(query))
     }
 
     fn delete_positions(&mut self, positions: Vec<InputOffset>) -> Call<'_, ()> {
@@ -142,7 +154,7 @@ impl Queries for Connection {
             "DELETE FROM ottla.offsets WHERE (group_id, topic, partition) IN (VALUES {})",
             Vec::from_iter(keys).join(",")
         );
-        Box::pin(async move { self.all(&query).await.map(drop) })
+        Box::pin(self.change_positions(query))
     }
 
     fn row<'a>(&'a mut self, table: &'a Table, id: &'a str) -> Call<'a, Option<Row>> {

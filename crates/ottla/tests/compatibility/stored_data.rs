@@ -144,6 +144,22 @@ fn a_stored_working_copy_keeps_holding_its_outbox() {
 }
 
 #[test]
+fn a_stored_outbox_keeps_its_settings_its_password_and_its_pause() {
+    let storage = Storage::of_fixture(Medium::Folder, "outbox-declarations");
+    let server = storage.serve(&Program::of_this_build(), &["password.encoder.secret=fixture"]);
+    let status = || {
+        serde_json::from_str::<Value>(&server.request("GET", "/api/v1/outboxes").1).unwrap()["outboxes"][0]
+            .clone()
+    };
+    // With a password that cannot be decrypted, it would be stopped.
+    wait_for("the relay", || status()["state"] == "paused");
+    assert_eq!(
+        status()["settings"],
+        serde_json::json!({"table": "events", "url": "postgres://ottla@127.0.0.1:1/shop"})
+    );
+}
+
+#[test]
 fn the_fixtures_have_every_kind_of_record_and_file() {
     let mut tags = BTreeSet::new();
     for fixture in fixture::names(Medium::Folder) {

@@ -142,8 +142,24 @@ fn write_held_outbox(storage: &Storage, program: &Program) {
     let response = Session::log_in(&server).call("IncrementalAlterConfigs", 1, &pause);
     assert_eq!(response["responses"][0]["errorCode"], 0, "{response}");
     drop(server);
+    write_created_outbox(storage, program);
     std::fs::write(Path::new(storage.path()).join("copied"), "").unwrap();
     drop(storage.serve(program, &[]));
+}
+
+/// It never starts, because no server listens at its address.
+fn write_created_outbox(storage: &Storage, program: &Program) {
+    let server = storage.serve(program, &["password.encoder.secret=fixture"]);
+    let settings = [
+        ("action", r#""create""#),
+        ("ottla.outbox.created.url", "postgres://ottla@127.0.0.1:1/shop"),
+        ("ottla.outbox.created.password", "hunter2"),
+        ("ottla.outbox.created.table", "events"),
+    ];
+    let configs = settings.map(|(name, value)| json!({"name": name, "value": value}));
+    let create = json!({"resources": [{"resourceType": 112, "resourceName": "created", "configs": configs}]});
+    let response = Session::log_in(&server).call("IncrementalAlterConfigs", 1, &create);
+    assert_eq!(response["responses"][0]["errorCode"], 0, "{response}");
 }
 
 fn stream_outbox(storage: &Storage, program: &Program, name: &str, settings: &[&str]) -> Server {

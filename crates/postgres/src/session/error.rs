@@ -13,7 +13,8 @@ pub enum SessionError {
         /// The message, with its detail and hint.
         text: String,
     },
-    /// The kind `InvalidInput` means that the settings are wrong, and `PermissionDenied` that a password is needed.
+    /// The kind `InvalidInput` means that the settings are wrong, `PermissionDenied` that a password is needed, and
+    /// `Unsupported` that the server has not asked for one that it must check.
     Connection(io::Error),
 }
 

@@ -53,7 +53,7 @@ pub(super) async fn log_in(address: &Arc<Address>, options: SessionOptions) -> R
     ];
     let parameters = Vec::from_iter(parameters.into_iter().filter_map(|(name, value)| Some((name, value?))));
     send(&mut session.writer, |out| frontend::startup_message(parameters, out)).await?;
-    session.authenticate(certificate_hash).await?;
+    session.authenticate(certificate_hash, options.needs_password).await?;
     loop {
         let Frame { tag, mut body, .. } = session.next_unless_error().await?;
         match tag {
@@ -106,7 +106,11 @@ impl Session {
         }
     }
 
-    async fn authenticate(&mut self, certificate_hash: Option<Vec<u8>>) -> Result<(), SessionError> {
+    async fn authenticate(
+        &mut self,
+        certificate_hash: Option<Vec<u8>>,
+        needs_password: bool,
+    ) -> Result<(), SessionError> {
         let (kind, body) = self.authentication_request().await?;
         let wish = self.server().config.get_channel_binding();
         let offers =
@@ -122,6 +126,13 @@ impl Session {
             None => (SCRAM_SHA_256, sasl::ChannelBinding::unsupported()),
         };
         match kind {
+            OK if needs_password => {
+                return Err(io::Error::new(
+                    ErrorKind::Unsupported,
+                    "the server has not asked for the password",
+                )
+                .into());
+            }
             OK => return Ok(()),
             CLEARTEXT | MD5 => {
                 let mut password = self.password()?;

@@ -15,6 +15,17 @@ pub enum OutboxRecord {
     LinkChanged(OutboxLinkChanged),
     /// The operator has paused or resumed an outbox.
     Paused(OutboxPaused),
+    /// A client has created or altered an outbox.
+    Declared(OutboxDeclared),
+}
+
+/// All settings of an outbox that a client has created. They last until its phase becomes [`OutboxPhase::Deleted`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OutboxDeclared {
+    /// The name of the outbox.
+    pub name: String,
+    /// The keys lack the prefix `ottla.outbox.NAME.`, and the password is encrypted.
+    pub settings: Vec<(String, String)>,
 }
 
 /// The new link of a group and one of its input topics.
@@ -125,7 +136,7 @@ pub enum OutboxPhase {
     Streaming,
     /// It waits for the operator, because the database has lost commits that the state relies on.
     Diverged,
-    /// It does nothing. Without this phase, an outbox that is still configured would start from scratch.
+    /// It does nothing until a client creates it again. Without this phase, its startup settings would do that.
     Deleted,
     /// Recovering, but held.
     HeldRecovering,

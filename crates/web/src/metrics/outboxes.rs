@@ -29,6 +29,11 @@ pub(super) fn write(outboxes: &[Status], encoder: &mut MetricsEncoder<'_>) -> fm
         "WAL that the database keeps for the outbox's replication slot",
         series(outboxes, |outbox| outbox.retained_wal_bytes.map(u64::cast_signed)),
     )?;
+    encoder.gauges(
+        "ottla_outbox_withheld_inputs",
+        "Topics that are not served, counted for each group whose positions in the database may not match",
+        series(outboxes, |outbox| Some(outbox.withheld_inputs.cast_signed())),
+    )?;
     encoder.counters(
         "ottla_outbox_records",
         "Records that the outbox has committed",

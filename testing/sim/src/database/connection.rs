@@ -1,6 +1,6 @@
 //! The relay's connections to the model. A call may fail before or after it has taken effect.
 
-use super::model::{Commit, GROUP, Model, ModelSlot, TOPIC, lsn};
+use super::model::{Commit, Model, ModelSlot, lsn};
 use crate::lock::hold;
 use crate::plan::ms;
 use ottla_broker::outbox_database::{
@@ -21,6 +21,7 @@ pub(super) struct Server(pub(super) Arc<Mutex<Model>>);
 struct Connection {
     model: Arc<Mutex<Model>>,
     generation: u64,
+    deletes: bool,
 }
 
 struct ModelFeed {
@@ -50,9 +51,17 @@ fn check_slot_is_free(model: &Model) -> Result<(), DatabaseError> {
 }
 
 impl Database for Server {
-    fn connect(&self, _: Arc<OutboxConfig>) -> Call<'_, Connections> {
-        let connection =
-            Box::new(Connection { model: Arc::clone(&self.0), generation: hold(&self.0).generation });
+    fn check(&self, _: &OutboxConfig) -> Result<(), DatabaseError> {
+        Ok(())
+    }
+
+    fn connect(&self, config: Arc<OutboxConfig>) -> Call<'_, Connections> {
+        let deletes = config.deletes == Some(true);
+        let connection = Box::new(Connection {
+            model: Arc::clone(&self.0),
+            generation: hold(&self.0).generation,
+            deletes,
+        });
         Box::pin(async move {
             let history = connection.call(|model| {
                 Ok(ServerHistory {
@@ -112,9 +121,8 @@ impl OtherServers for Connection {
 
 impl Queries for Connection {
     fn table(&mut self) -> Call<'_, Table> {
-        Box::pin(
-            self.call(|model| Ok(Table { publication: model.publication.to_string(), ..Table::default() })),
-        )
+        let table = Table { is_cleaned: self.deletes, has_offsets: true, ..Table::default() };
+        Box::pin(self.call(move |model| Ok(Table { publication: model.publication.to_string(), ..table })))
     }
 
     fn slot(&mut self) -> Call<'_, SlotReport> {
@@ -182,9 +190,7 @@ impl Queries for Connection {
     }
 
     fn positions(&mut self) -> Call<'_, Vec<InputOffset>> {
-        let row =
-            |offset| InputOffset { group: GROUP.to_owned(), topic: TOPIC.to_owned(), partition: 0, offset };
-        Box::pin(self.call(move |model| Ok(model.offset().map(row).into_iter().collect())))
+        Box::pin(self.call(|model| Ok(model.positions())))
     }
 
     fn store_positions(&mut self, _: Vec<InputOffset>) -> Call<'_, ()> {

@@ -21,6 +21,9 @@ pub(crate) struct Commit {
     pub(crate) deleted: Vec<u64>,
     /// An application's commit sets the group's offset to the number of such commits.
     pub(crate) offset: Option<i64>,
+    /// A projection's commit stores a position, and the records that it has applied.
+    pub(crate) position: Option<InputOffset>,
+    pub(crate) applied: Vec<String>,
     pub(crate) is_heartbeat: bool,
     /// The table was missing from the publication at the time.
     pub(crate) is_hidden: bool,
@@ -36,6 +39,8 @@ pub(crate) struct ModelSlot {
 
 #[derive(Debug)]
 pub(crate) struct Model {
+    /// Where the rows go.
+    pub(crate) topic: &'static str,
     pub(crate) wal: Vec<Commit>,
     /// How many commits the standby has, and how many are visible.
     pub(crate) replicated: usize,
@@ -58,12 +63,12 @@ pub(crate) fn lsn(commits: usize) -> Lsn {
     Lsn((commits as u64 + 1) * COMMIT_BYTES)
 }
 
-fn row(id: u64, key: &str) -> Event {
+fn row(topic: &str, id: u64, key: &str) -> Event {
     let value = Some(vec![0; id as usize % 300].into());
     Event::Row(Row {
         id: id.to_string(),
         record: Ok(Record {
-            topic: TOPIC.to_owned(),
+            topic: topic.to_owned(),
             key: Some(key.to_owned().into()),
             value,
             headers: Vec::new(),
@@ -71,13 +76,19 @@ fn row(id: u64, key: &str) -> Event {
     })
 }
 
-fn offset(offset: i64) -> Event {
-    Event::Offset(InputOffset { group: GROUP.to_owned(), topic: TOPIC.to_owned(), partition: 0, offset })
+impl Commit {
+    /// The rows of `ottla.offsets` that it has written.
+    fn positions(&self) -> impl Iterator<Item = InputOffset> {
+        let of_writers =
+            |offset| InputOffset { group: GROUP.to_owned(), topic: TOPIC.to_owned(), partition: 0, offset };
+        self.offset.map(of_writers).into_iter().chain(self.position.clone())
+    }
 }
 
 impl Model {
     pub(crate) fn new(seed: u64) -> Model {
         Model {
+            topic: TOPIC,
             wal: Vec::new(),
             replicated: 0,
             visible: 0,
@@ -120,6 +131,12 @@ impl Model {
         self.wal.iter().rev().find_map(|commit| commit.offset)
     }
 
+    /// The rows of `ottla.offsets`.
+    pub(crate) fn positions(&self) -> Vec<InputOffset> {
+        let rows = self.wal.iter().flat_map(Commit::positions);
+        BTreeMap::from_iter(rows.map(|row| ((row.group.clone(), row.partition), row))).into_values().collect()
+    }
+
     /// Each row after this many commits, with the commit that inserted it.
     pub(crate) fn table(&self, commits: usize) -> BTreeMap<u64, &Commit> {
         let mut table = BTreeMap::new();
@@ -139,8 +156,8 @@ impl Model {
         let commit_micros = i64::from(commit.xid);
         let mut events =
             vec![Event::Begin(Origin { xid: commit.xid, commit_lsn: lsn(index), commit_micros })];
-        events.extend(commit.rows.iter().map(|(id, key)| row(*id, key)));
-        events.extend(commit.offset.map(offset));
+        events.extend(commit.rows.iter().map(|(id, key)| row(self.topic, *id, key)));
+        events.extend(commit.positions().map(Event::Offset));
         events.extend(commit.is_heartbeat.then_some(Event::Heartbeat));
         events
             .push(Event::Commit(OutboxPosition { lsn: lsn(index + 1), commit_micros: Some(commit_micros) }));
@@ -152,11 +169,11 @@ impl Model {
         let mut events = Vec::new();
         let mut last_of_open = None;
         for (id, commit) in self.table(self.wal.len()) {
-            events.push(row(id, &commit.rows[&id]));
+            events.push(row(self.topic, id, &commit.rows[&id]));
             last_of_open = last_of_open.max(commit.rows.keys().next_back().copied());
             events.extend((last_of_open == Some(id)).then_some(Event::Boundary));
         }
-        events.extend(self.offset().map(offset));
+        events.extend(self.positions().into_iter().map(Event::Offset));
         events.push(Event::Commit(OutboxPosition { lsn: lsn(self.wal.len()), commit_micros: None }));
         events
     }

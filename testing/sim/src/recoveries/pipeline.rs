@@ -18,7 +18,7 @@ pub(super) const GROUP: &str = "members";
 
 /// What a worker does when a transaction fails.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reaction {
+pub(crate) enum Reaction {
     /// Like Spring Kafka at first, it rewinds from memory.
     Repeat,
     /// It continues with the next record if a recovery is the cause, so only the broker can save the input (T-311).
@@ -28,12 +28,12 @@ pub(super) enum Reaction {
 }
 
 impl Reaction {
-    pub(super) fn of_seed(seed: u64) -> Reaction {
+    pub(crate) fn of_seed(seed: u64) -> Reaction {
         [Reaction::Repeat, Reaction::Skip, Reaction::SkipAnonymously][(seed % 3) as usize]
     }
 
     /// Nothing fences an anonymous worker whose session has expired, so it must be the only one.
-    pub(super) fn workers(self) -> u64 {
+    pub(crate) fn workers(self) -> u64 {
         if self == Reaction::SkipAnonymously { 1 } else { 2 }
     }
 }
@@ -47,7 +47,7 @@ struct Worker {
 }
 
 /// Runs until it is aborted.
-pub(super) async fn run(world: Arc<World>, number: u64, reaction: Reaction, mut random: Random) {
+pub(crate) async fn run(world: Arc<World>, number: u64, reaction: Reaction, mut random: Random) {
     let mut worker = Worker {
         reaction,
         client: Client::new(&world, format!("m{number}r"), random.fork()),
@@ -102,8 +102,13 @@ impl Worker {
             if matches!(outcome, WriteOutcome::Acknowledged(_)) {
                 continue;
             }
-            let skipped_errors = [ErrorCode::INVALID_PRODUCER_ID_MAPPING, ErrorCode::UNKNOWN_MEMBER_ID];
-            let skips = producer.last_error.take().is_some_and(|code| skipped_errors.contains(&code));
+            let skips = match producer.last_error.take() {
+                Some(ErrorCode::INVALID_PRODUCER_ID_MAPPING) => true,
+                // Unlike a real consumer, this one sends no heartbeats while it works, so the cause may be its own
+                // expiry. As in Kafka, a classic group forgets that if the broker restarts before the next generation.
+                Some(ErrorCode::UNKNOWN_MEMBER_ID) => !self.member.is_overdue(),
+                _ => false,
+            };
             if !skips || producer.start(true).await.is_err() {
                 self.cursor = None;
                 return false;

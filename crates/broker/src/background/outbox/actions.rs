@@ -1,6 +1,5 @@
 //! What an operator can tell a relay. Each action changes the state, from which the next attempt starts as usual.
 
-use super::cleaner::await_recoverable;
 use super::halt::Halt;
 use super::relay::Relay;
 use super::slot::drop_slot;
@@ -35,8 +34,14 @@ impl Relay {
                 self.resume(action).await?;
                 self.set_paused(false).await?;
             }
-            Action::Delete if self.is_held() => self.publisher.forget().await?,
-            Action::Delete => self.delete().await?,
+            Action::Delete if !self.is_held() => {
+                self.release_slot()
+                    .await
+                    .map_err(|halt| Halt::stopped(self.reporter.advise_to_keep_slot(&halt)))?;
+                self.publisher.forget().await?;
+            }
+            Action::Delete | Action::Forget => self.publisher.forget().await?,
+            Action::Create | Action::Alter => unreachable!("a change of the settings replaces the relay"),
         }
         match action {
             Action::Pause => self.reporter.halted(&self.stay_paused().await),
@@ -128,7 +133,7 @@ impl Relay {
                 drop_slot(&mut *connections.control).await?;
                 self.state_from_now(connections, stored, &found).await?
             }
-            _ => start::from_table(&self.config, stored, &found),
+            _ => start::from_table(stored, &found),
         };
         // In another history of the table, a sequence may have given the same ids to rows that are not published.
         let has_same_source = stored.is_some_and(|stored| start::check_source(stored, &found).is_ok());
@@ -143,21 +148,19 @@ impl Relay {
         self.publisher.store(&state).await
     }
 
-    async fn delete(&mut self) -> Result<(), Halt> {
+    /// This comes before the outbox is forgotten, so that a failure leaves no slot without an owner.
+    async fn release_slot(&mut self) -> Result<(), Halt> {
+        let Some(stored) = self.publisher.position().cloned() else { return Ok(()) };
         let mut connections = self.connect().await?;
-        let Some(stored) = self.publisher.stored.clone() else { return self.publisher.forget().await };
         let slot = connections.control.slot().await?.slot;
         // The table may already be gone.
         let former_table = Table { database: stored.source.database, ..Table::default() };
         let table = connections.control.table().await.unwrap_or(former_table);
-        let found = Inspection { history: connections.history, table, slot, earlier_reader: None };
-        if self.config.deletes && start::check_source(&stored, &found).is_ok() {
+        let found = Inspection { history: connections.history, table, slot, ..Inspection::default() };
+        if found.table.is_cleaned && start::check_source(&stored, &found).is_ok() {
             self.cleaner(connections.cleanup).await?.clean().await?;
         }
-        self.publisher.forget().await?;
-        self.reporter.update(|status| status.owns_slot = start::owns_slot(&stored, &found));
         if start::owns_slot(&stored, &found) {
-            await_recoverable(&self.reporter.ctx).await?;
             drop_slot(&mut *connections.control).await?;
         }
         Ok(())

@@ -23,7 +23,10 @@ impl Relay {
     /// Returns without an error if the next attempt should follow at once.
     pub(super) async fn attempt(&mut self) -> Result<(), Halt> {
         self.publisher.reset().await?;
-        if self.publisher.stored.as_ref().is_some_and(|stored| stored.phase == OutboxPhase::Deleted) {
+        // A deletion removes the stored settings, so an outbox that has them was created again.
+        let is_deleted =
+            self.publisher.stored.as_ref().is_some_and(|stored| stored.phase == OutboxPhase::Deleted);
+        if is_deleted && !self.config.is_created {
             let why = format!(
                 "remove its settings, or start it again with `ottla outbox resume {} --from table`",
                 self.config.name
@@ -46,12 +49,13 @@ impl Relay {
             Ok(state) => state,
             Err(stop) => return self.stop(stop, &found).await,
         };
-        check_sole_deleter(&self.reporter, &self.config, &state).await?;
-        if self.publisher.stored.is_none() && self.config.first_start == FirstStart::Now {
-            let state = self.state_from_now(connections, None, &found).await?;
+        check_sole_deleter(&self.reporter, &self.config, &found.table, &state).await?;
+        if self.publisher.position().is_none() && self.config.first_start == FirstStart::Now {
+            let deleted = self.publisher.stored.clone();
+            let state = self.state_from_now(connections, deleted.as_ref(), &found).await?;
             return self.publisher.store(&state).await;
         }
-        if !self.config.deletes {
+        if !found.table.is_cleaned {
             state.first_id_list = self.publisher.id_lists_end().await?;
         }
         if self.publisher.stored.as_ref().is_some_and(|stored| stored.recoveries < state.recoveries) {
@@ -77,7 +81,7 @@ impl Relay {
     /// The slot retains WAL meanwhile, so the relay keeps looking at it.
     pub(super) async fn stay_paused(&self) -> Halt {
         let look = async { self.inspect(&mut self.connect().await?).await };
-        if look.await.is_err() {
+        if self.publisher.position().is_none() || look.await.is_err() {
             self.reporter.update(|status| status.is_slot_current = false);
         }
         Halt::Pause(State::Paused, format!("continue with `ottla outbox resume {}`", self.config.name))
@@ -190,7 +194,7 @@ impl Relay {
         drop_slot(&mut *control).await?;
         let (_, feed) = self.create_slot(replication, table.clone()).await?;
         state.horizon = control.heartbeat().await?;
-        let backlog = Backlog::of_table(self.max_backlog_bytes(), self.config.deletes);
+        let backlog = Backlog::of_table(self.max_backlog_bytes(), table.is_cleaned);
         let pump = Pump::new(self, control, table, state, Arc::clone(&cleaner.cleanup));
         pump.run(feed, backlog, cleaner, other_servers).await
     }

@@ -4,7 +4,7 @@ use super::halt::Halt;
 use super::reporter::Reporter;
 use crate::outbox_database::OtherServers;
 use ottla_doctor::Code;
-use ottla_outbox::{OutboxConfig, SlotReport, Table};
+use ottla_outbox::{OutboxConfig, SlotReport, Table, sql};
 use ottla_types::record::{OutboxState, TableContent};
 use std::convert::Infallible;
 use std::time::Duration;
@@ -40,9 +40,8 @@ pub(super) fn risk(
     let delete = config.key("delete");
     match state.table {
         TableContent::Exact if !table.has_guard => Some(format!(
-            "Nothing keeps a cleanup job from deleting unpublished rows. Run the SQL of `ottla outbox sql {} --set \
-             {delete}=true`, which adds a trigger.",
-            config.name
+            "Nothing keeps a cleanup job from deleting unpublished rows. Run the SQL of `{}`, which adds a trigger.",
+            sql::command(config, &table.role)
         )),
         TableContent::Exact if !table.has_order_column => Some(
             "The table has no column that orders a recovery. Add `seq bigint GENERATED ALWAYS AS IDENTITY`."
@@ -50,7 +49,7 @@ pub(super) fn risk(
         ),
         TableContent::Exact => None,
         _ if slot.can_fail_over => None,
-        _ if config.deletes => Some(format!(
+        _ if table.is_cleaned => Some(format!(
             "The slot cannot fail over, and the table cannot replace it. Once the table has no published rows, and \
              nothing else deletes from it, run `ottla outbox resume {} --from table`.",
             config.name
@@ -65,16 +64,21 @@ pub(super) fn risk(
 pub(super) async fn check_sole_deleter(
     reporter: &Reporter,
     config: &OutboxConfig,
+    table: &Table,
     state: &OutboxState,
 ) -> Result<(), Halt> {
-    if !config.deletes {
+    // A guard lets only one outbox delete.
+    if !table.is_cleaned || table.has_guard {
         return Ok(());
     }
     let (name, source) = (config.name.clone(), state.source);
-    let deleters = Vec::from_iter(reporter.ctx.relays.configs().into_iter().filter(|other| other.deletes));
+    let deleters =
+        Vec::from_iter(reporter.ctx.relays.configs().into_iter().filter(|other| other.deletes == Some(true)));
     let rival = reporter.ctx.host.peek(move |shard, _, _| {
-        let has_table =
-            |name: &str| shard.outboxes().get(name).is_some_and(|outbox| outbox.state.source == source);
+        let has_table = |name: &str| {
+            shard.outboxes().has_position(name)
+                && shard.outboxes().get(name).is_some_and(|outbox| outbox.state.source == source)
+        };
         let mut others =
             deleters.iter().map(|other| &other.name).filter(|other| **other != name && has_table(other));
         others.find(|other| !has_table(&name) || **other < name).cloned()

@@ -44,6 +44,7 @@ pub(super) async fn keep_served(reporter: Reporter) -> Result<(), HostError> {
         }
         let name = reporter.name.clone();
         let withheld = reporter.ctx.host.peek(move |shard, _, _| withheld(shard, &name)).await?;
+        reporter.update(|status| status.withheld_inputs = withheld.len() as u64);
         let obstacle = match withheld.first() {
             Some(Withheld { input, .. }) => release(&reporter, &withheld)
                 .await

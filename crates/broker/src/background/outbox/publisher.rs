@@ -59,6 +59,11 @@ impl Publisher {
         self.is_settled
     }
 
+    /// The stored state, unless that only marks a deleted outbox.
+    pub(super) fn position(&self) -> Option<&OutboxState> {
+        self.stored.as_ref().filter(|stored| stored.phase != OutboxPhase::Deleted)
+    }
+
     /// Aborts whatever is unfinished, and reloads the state.
     pub(super) async fn reset(&mut self) -> Result<(), Halt> {
         if !self.is_settled {
@@ -103,12 +108,19 @@ impl Publisher {
         Ok(())
     }
 
-    /// Leaves only the mark that the outbox was deleted.
+    /// Leaves only the mark that the outbox was deleted, and which table it had.
     pub(super) async fn forget(&mut self) -> Result<(), Halt> {
         self.reclaim().await?;
         let first_id_list = self.id_lists_end().await?;
-        self.store(&OutboxState { phase: OutboxPhase::Deleted, first_id_list, ..OutboxState::default() })
-            .await
+        // Even an equal mark must be written again, because that removes the stored settings.
+        let source = self.stored.take().map(|stored| stored.source).unwrap_or_default();
+        self.store(&OutboxState {
+            phase: OutboxPhase::Deleted,
+            source,
+            first_id_list,
+            ..OutboxState::default()
+        })
+        .await
     }
 
     /// Checks transactions as [`Publisher::publish`] would.
@@ -127,14 +139,14 @@ impl Publisher {
         config: &OutboxConfig,
         transactions: &[Transaction],
         state: &OutboxState,
+        keeps_ids: bool,
     ) -> Result<(), Halt> {
         self.await_throttle().await;
         let (mut waves, sequences) = self.batcher(config, transactions).build().await?;
         let offsets = transactions.iter().flat_map(|transaction| &transaction.offsets).collect();
         let offsets = offsets::collect(&self.reporter, config, offsets).await?;
         let rows = || transactions.iter().flat_map(|transaction| &transaction.rows);
-        let id_lists =
-            if config.deletes { id_list::pack(rows().map(|row| row.id.as_str())) } else { Vec::new() };
+        let id_lists = if keeps_ids { id_list::pack(rows().map(|row| row.id.as_str())) } else { Vec::new() };
         self.is_settled = false;
         self.open.sequences = sequences;
         self.open.records += rows().count() as u64;

@@ -71,6 +71,7 @@ impl Pump<'_> {
         mut cleaner: Cleaner,
         other_servers: Box<dyn OtherServers>,
     ) -> Result<(), Halt> {
+        self.relay.reporter.update(|status| status.owns_slot = true);
         let watching = checkup::watch_servers(self.relay.reporter.clone(), other_servers);
         let publishing = async {
             match self.publish_all(feed, backlog).await {
@@ -202,7 +203,7 @@ impl Pump<'_> {
             });
             let outcome = match can_wait && publisher.is_between_transactions() {
                 true => Ok(()),
-                false => publisher.publish(config, transactions, &next).await,
+                false => publisher.publish(config, transactions, &next, self.table.is_cleaned).await,
             };
             match outcome {
                 Err(Halt::Refused(refusal)) if refusal.index > 0 => {
@@ -246,9 +247,8 @@ impl Pump<'_> {
             return Err(Halt::waiting("the table or its publication has changed"));
         }
         let Relay { reporter, config, .. } = &*self.relay;
-        reporter.update(|status| status.owns_slot = true);
         reporter.show(Code::OutboxUnprotected, checkup::risk(config, &self.table, &self.state, &report));
-        checkup::check_sole_deleter(reporter, config, &self.state).await
+        checkup::check_sole_deleter(reporter, config, &self.table, &self.state).await
     }
 
     async fn await_deletions(&mut self) -> Result<(), Halt> {

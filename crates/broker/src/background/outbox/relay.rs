@@ -1,5 +1,6 @@
 //! What a relay keeps from one attempt to the next.
 
+use super::declarations::NO_FEATURE;
 use super::halt::Halt;
 use super::publisher::Publisher;
 use super::reporter::Reporter;
@@ -48,7 +49,7 @@ impl Relay {
     pub(super) async fn connect(&self) -> Result<Connections, Halt> {
         match &self.reporter.ctx.outbox_database {
             Some(database) => Ok(database.connect(Arc::clone(&self.config)).await?),
-            None => Err(Halt::stopped("this build cannot relay an outbox: enable the feature `outbox`")),
+            None => Err(Halt::stopped(NO_FEATURE)),
         }
     }
 
@@ -68,15 +69,13 @@ impl Relay {
 
     pub(super) async fn inspect(&self, connections: &mut Connections) -> Result<Inspection, Halt> {
         let report = connections.control.slot().await?;
-        let stored = self.publisher.stored.as_ref();
+        let stored = self.publisher.position();
         self.reporter.slot(&report, stored.map(|state| state.position.lsn));
         let table = connections.control.table().await?;
-        let mut earlier_reader = report.other_slot.filter(|_| stored.is_none() && report.slot.is_none());
-        if earlier_reader.is_some() && connections.control.any_id(None).await?.is_none() {
-            earlier_reader = None;
-        }
-        let found =
-            Inspection { history: connections.history.clone(), table, slot: report.slot, earlier_reader };
+        let has_rows =
+            stored.is_none() && report.slot.is_none() && connections.control.any_id(None).await?.is_some();
+        let history = connections.history.clone();
+        let found = Inspection { history, table, slot: report.slot, has_rows, other_slot: report.other_slot };
         self.reporter.update(|status| {
             status.owns_slot = stored.is_some_and(|stored| start::owns_slot(stored, &found));
             status.is_slot_current = stored.is_some_and(|stored| {

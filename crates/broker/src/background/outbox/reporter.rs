@@ -101,6 +101,28 @@ impl Reporter {
         self.show(Code::OutboxStopped, reason.map(|reason| format!("The relay says: {reason}.")));
     }
 
+    /// The refusal of a deletion that cannot drop the slot.
+    pub(super) fn advise_to_keep_slot(&self, halt: &Halt) -> String {
+        format!(
+            "{halt}. To delete the outbox without dropping its slot, run `ottla outbox delete {} --keep-slot`",
+            self.name
+        )
+    }
+
+    /// Ends the findings of lasting conditions. A new relay raises those that still hold.
+    pub(super) fn resolve_findings(&self) {
+        let codes = [
+            Code::OutboxStopped,
+            Code::OutboxUnlimitedWal,
+            Code::OutboxCleanupFails,
+            Code::OutboxUnpublishedRows,
+            Code::OutboxUnprotected,
+            Code::OutboxStaleSlot,
+            Code::OutboxInputWithheld,
+        ];
+        codes.into_iter().for_each(|code| self.show(code, None));
+    }
+
     pub(super) fn find(&self, code: Code, evidence: String) {
         let live = self.ctx.host.live();
         let transactional_id = outbox_transactional_id(&self.name);

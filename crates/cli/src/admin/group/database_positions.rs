@@ -4,7 +4,7 @@ use crate::failure::Failure;
 use crate::output::advice::with_connection;
 use crate::output::out::Out;
 use ottla_admin::outboxes;
-use ottla_client::{Client, Node};
+use ottla_client::{Client, Coordinator, Node};
 use ottla_outbox::status::InputPosition;
 use ottla_wire::ErrorCode;
 use serde_json::{Value, json};
@@ -14,6 +14,14 @@ pub(super) type Positions = Result<Vec<InputPosition>, String>;
 
 /// A broker without outboxes shows none, and so does one that denies the request.
 pub(super) async fn read(client: &Client, group: &str) -> Positions {
+    if let Ok(node @ Node::Id(id)) = client.coordinator(Coordinator::Group, group).await
+        && client
+            .call(node, outboxes::probe(id))
+            .await
+            .is_ok_and(|response| outboxes::is_unsupported(&response))
+    {
+        return Ok(Vec::new());
+    }
     let response = client.call(Node::Any, outboxes::positions_of_group(group)).await;
     response.map_or(Ok(Vec::new()), |response| outboxes::positions(&response))
 }
