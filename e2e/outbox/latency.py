@@ -31,6 +31,7 @@ def median_ms(world, topic):
             assert not consumer.poll(PATIENCE).error()
             seconds.append(time.monotonic() - begun)
             time.sleep(random.uniform(0, 0.2))
+    producer.flush()
     return 1000 * statistics.median(seconds)
 
 
