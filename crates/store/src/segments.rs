@@ -171,11 +171,12 @@ impl SegmentStore {
         preparation.begun = range.end;
     }
 
-    /// Syncs the segments up to `position`, or to the end of what is written. The writer continues meanwhile.
+    /// Syncs all that is written, unless the log is already synced up to `position`. The writer continues meanwhile.
     fn sync_up_to(&self, position: u64) -> Result<(), LogFailure> {
-        let Extent { written, synced } = *self.extent();
-        let end = written.min(position);
-        if synced >= end {
+        // Later groups call `end` durable, so it must be the end of a group. If it lay in the unused rest of a segment,
+        // a recovery would take the loss of the next group for damage.
+        let Extent { written: end, synced } = *self.extent();
+        if synced >= end.min(position) {
             return Ok(());
         }
         let segment = |position| self.geometry().replay_segment(position);

@@ -148,6 +148,24 @@ fn without_syncs_the_log_is_synced_behind_the_writer_within_a_segment() {
 }
 
 #[test]
+fn without_syncs_a_torn_first_group_of_a_segment_is_not_damage() {
+    let options = Options { durability: Durability::Os, zero_fill: false, segment_size: 64 << 10, ..quiet() };
+    for seed in 0..100 {
+        let medium = FaultMedium::new(seed);
+        let (mut opened, _) = open(&medium, options).unwrap();
+        // The third batch leaves the rest of the first segment unused.
+        for (number, bytes) in (0..).zip([20_000, 20_000, 25_000, 100]) {
+            opened.log.append(&batch(number, bytes)).unwrap();
+            opened.log.kick();
+            opened.log.drive();
+        }
+        let (_, replay) =
+            open(&medium.crash(), options).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        assert!(replay.entries.len() >= 2, "seed {seed}");
+    }
+}
+
+#[test]
 fn without_syncs_an_explicit_one_makes_everything_survive_a_power_failure() {
     let options = Options { durability: Durability::Os, zero_fill: false, ..quiet() };
     for seed in 0..8 {
