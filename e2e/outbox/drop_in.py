@@ -46,6 +46,7 @@ def same_bytes(world):
             world.settings |= {f"ottla.outbox.{pair}.{setting}": text for setting, text in (world.outbox | own).items()}
             connectors[pair] = converters(name, value) | {
                 "table.include.list": f"public.t{number}",
+                "message.prefix.exclude.list": "ottla",
                 "transforms.outbox.route.topic.replacement": f"debezium.{pair}.${{routedByValue}}",
                 "transforms.outbox.table.fields.additional.placement": "type:header:eventType",
             }

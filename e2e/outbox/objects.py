@@ -5,7 +5,7 @@ import re
 import shlex
 import time
 
-from postgres import PASSWORD
+from postgres import PASSWORD, VERSION
 from processes import PATIENCE, free_port, kill, wait_until
 from world import rows
 
@@ -105,7 +105,9 @@ def created_again(world):
     create(world)
     world.db.sql(rows(1, 1))
     world.expect([1])
-    assert "without ottla.outbox.shop.delete=true" in world.await_finding("outbox-unprotected")
+    # From PostgreSQL 17, the slot itself can fail over.
+    if VERSION < 17:
+        assert "without ottla.outbox.shop.delete=true" in world.await_finding("outbox-unprotected")
     world.ottla("outbox", "delete", "shop")
     assert "may have published them" in create(world)
     world.ottla("outbox", "alter", "shop", "--config=start=now")
