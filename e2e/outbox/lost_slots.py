@@ -78,8 +78,11 @@ def application_deletes_its_rows(world):
 def restored_broker(world):
     world.begin()
     world.offline("backup", *world.storage, f"{world.folder}/backup")
+    end = world.db.value("SELECT pg_current_wal_lsn()::text")
     world.db.sql(rows(1, 1))
     world.await_empty_table()
+    # The slot moves after the deletion. Until then, the restored broker would simply publish the row again.
+    world.db.await_true(f"SELECT confirmed_flush_lsn > '{end}' FROM pg_replication_slots")
     world.kill()
     world.db.sql(rows(2, 2))
     world.offline("restore", f"{world.folder}/backup", f"{world.folder}/restored", "--promote")
