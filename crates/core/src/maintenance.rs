@@ -19,9 +19,9 @@ mod budget;
 mod classes;
 mod compaction;
 mod context;
+mod conversion;
 mod copy;
 mod erasure;
-mod evacuation;
 mod flush;
 mod holes;
 mod job;
@@ -31,17 +31,21 @@ mod merge;
 mod planner;
 mod reclaim;
 mod run_table;
+mod survivors;
 mod sweeps;
 mod tail_bound;
 mod unindexed;
+mod waste;
 mod windows;
 
 pub use budget::{JobCost, MAX_JOB_PARTS, MAX_JOB_REQUESTS};
 pub use erasure::ErasureGoal;
 pub use job::{
-    Action, Adoption, Compaction, CompactionStep, DeadRanges, Job, JobFailure, JobId, JobKind, JobReport,
-    PartPlace, RunSize, Sweep, SweptSegment, Task,
+    Action, Adoption, Compaction, CompactionStep, DeadRanges, Evacuation, IndexRepair, Job, JobFailure,
+    JobId, JobKind, JobReport, PartPlace, RepairedPart, RunSize, Sweep, SweptSegment, Task,
 };
 pub use limits::{Conditions, ReplayBounds, Storage};
 pub use planner::Planner;
+pub use survivors::{Listed, Split, Survivor};
 pub use tail_bound::{Tail, TailBound, TailFill};
+pub use waste::{HolePolicy, Waste};

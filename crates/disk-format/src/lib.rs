@@ -19,6 +19,7 @@ pub mod recover;
 pub mod run;
 mod segment;
 pub mod segment_index;
+pub mod segment_search;
 pub mod slots;
 pub mod snapshot;
 mod span;

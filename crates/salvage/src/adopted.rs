@@ -7,7 +7,7 @@ use ottla_core::Shard;
 use ottla_store::inspect::Folder;
 use ottla_store::{AdoptedSegments, PartBatch};
 use ottla_types::record::StoredBatch;
-use ottla_types::{LogPosition, TopicPartition};
+use ottla_types::{Offset, TopicPartition};
 use std::collections::BTreeMap;
 
 /// A segment that adopted parts span.
@@ -26,8 +26,8 @@ pub struct AdoptedSegment {
 pub struct AdoptedBatch {
     /// Its partition.
     pub partition: TopicPartition,
-    /// The start of its part.
-    pub part: LogPosition,
+    /// The base offset of its part.
+    pub part: Offset,
     /// Its offsets and its place.
     pub stored: StoredBatch,
 }
@@ -49,12 +49,15 @@ impl AdoptedSegment {
     pub(crate) fn read(folder: &Folder, shard: &Shard, number: u64) -> Result<AdoptedSegment, SalvageError> {
         let index = AdoptedSegments::index_name(number);
         let parts = shard.partitions().parts_in_segment(number);
-        let live: BTreeMap<_, _> = parts.filter_map(|(at, part)| Some((part.adopted()?.start, at))).collect();
+        let live: BTreeMap<_, _> =
+            parts.filter_map(|(at, part)| Some((part.adopted()?.start, (at, part.base_offset)))).collect();
         let batches = match folder.adopted().entries(number) {
             Err(error) => Err(Damage::of_run(&index, error)?),
             Ok(entries) => {
-                let batch =
-                    |(part, stored)| Some(AdoptedBatch { partition: *live.get(&part)?, part, stored });
+                let batch = |(start, stored)| {
+                    let &(partition, part) = live.get(&start)?;
+                    Some(AdoptedBatch { partition, part, stored })
+                };
                 let mut batches: Vec<_> = entries.into_iter().filter_map(batch).collect();
                 batches.sort_by_key(|batch| batch.stored.log_range().map(|range| range.start));
                 Ok(batches)

@@ -3,11 +3,10 @@
 use crate::SalvageError;
 use crate::batch::{marker_bytes, read};
 use crate::lost_offsets::OffsetRange;
-use ottla_disk_format::record::decode;
 use ottla_store::RunError;
 use ottla_store::inspect::Folder;
-use ottla_types::record::{BatchPlace, LogRecord, PartitionRecord, RunPart, StoredBatch, TransactionRecord};
-use ottla_types::{LogPosition, Millis, Offset, TopicPartition};
+use ottla_types::record::{BatchPlace, RunPart, StoredBatch};
+use ottla_types::{Offset, TopicPartition};
 use std::collections::BTreeMap;
 
 type Recorded = BTreeMap<TopicPartition, Vec<StoredBatch>>;
@@ -76,8 +75,9 @@ impl<'f> AdoptedSalvage<'f> {
             // The record of a marker can be in a neighbour of the segment whose index lists it.
             for near in segment.saturating_sub(1)..=segment + 1 {
                 if !self.searched.contains_key(&near) {
-                    let recorded = search(self.folder, near)?;
-                    self.searched.insert(near, recorded);
+                    let contents =
+                        self.folder.adopted().search(near, &mut |_| true).map_err(SalvageError::Run)?;
+                    self.searched.insert(near, contents.partitions);
                 }
                 for batch in self.searched[&near].get(&at).into_iter().flatten() {
                     batches.entry(batch.base_offset).or_insert(*batch);
@@ -86,45 +86,4 @@ impl<'f> AdoptedSalvage<'f> {
         }
         Ok(batches)
     }
-}
-
-/// The batches and markers that the records of a segment append.
-fn search(folder: &Folder, segment: u64) -> Result<Recorded, SalvageError> {
-    let geometry = folder.identity().geometry;
-    let mut recorded = Recorded::new();
-    let mut add = |at, base_offset, last_offset, place| {
-        let batch = StoredBatch {
-            base_offset,
-            last_offset,
-            max_timestamp: Millis::NONE,
-            appended: Millis::NONE,
-            place,
-        };
-        recorded.entry(at).or_default().push(batch);
-    };
-    for (position, entry) in folder.fragments(geometry.start_of(segment), geometry.end_of(segment))? {
-        let Ok(decoded) = decode(&entry) else { continue };
-        match (decoded.record, decoded.payload) {
-            (LogRecord::Partitions(PartitionRecord::BatchAppended(batch)), Some(payload)) => {
-                let last_offset = batch.base_offset.plus(batch.summary.last_offset_delta.into());
-                let position = LogPosition(position + 4 + payload as u64);
-                add(
-                    batch.partition,
-                    batch.base_offset,
-                    last_offset,
-                    BatchPlace::Log { position, size: batch.summary.size },
-                );
-            }
-            (LogRecord::Partitions(PartitionRecord::MarkerAppended(one)), _) => {
-                add(one.partition, one.offset, one.offset, BatchPlace::Marker(one.marker));
-            }
-            (LogRecord::Transactions(TransactionRecord::TransactionEnded(ended)), _) => {
-                for (at, offset) in &ended.partitions {
-                    add(*at, *offset, *offset, BatchPlace::Marker(ended.marker));
-                }
-            }
-            _ => {}
-        }
-    }
-    Ok(recorded)
 }

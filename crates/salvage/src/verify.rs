@@ -281,23 +281,31 @@ impl Findings {
                 _ if existing.binary_search(&number).is_err() => {
                     _ = self.missing.insert(Folder::segment_name(number))
                 }
-                _ if !folder.adopted().has_index(number) => _ = self.missing.insert(index),
+                _ if !folder.adopted().has_index(number) => {
+                    self.note(Location::new(index, 0), "missing, will be rebuilt on startup");
+                }
                 Err(damage) => self.faults.push(damage),
                 Ok(batches) => {
                     unread.remove(&number);
                     for batch in &batches {
-                        *listed_bytes.entry(batch.part).or_insert(0) += u64::from(size(&batch.stored));
+                        *listed_bytes.entry((batch.partition, batch.part)).or_insert(0) +=
+                            u64::from(size(&batch.stored));
                     }
                     self.checked.segments += usize::from(has_holes);
                     self.unwalked_batches(folder, number, &batches)?;
                 }
             }
         }
-        for part in shard.partitions().iter().flat_map(|(_, partition)| partition.parts()) {
+        let parts =
+            shard.partitions().iter().flat_map(|(at, all)| all.parts().iter().map(move |part| (at, part)));
+        for (at, part) in parts {
             let Some(place) = part.adopted() else { continue };
             self.checked.parts += 1;
-            let listed = listed_bytes.get(&place.start).copied().unwrap_or(0);
-            if listed != part.bytes && unread.range(place.segments()).next().is_none() {
+            let listed = listed_bytes.get(&(at, part.base_offset)).copied().unwrap_or(0);
+            if listed != part.bytes
+                && unread.range(place.segments()).next().is_none()
+                && !folder.adopted().may_lack_offsets(place)
+            {
                 let reason =
                     format!("the indexes from here on list {listed} bytes of a part that has {}", part.bytes);
                 self.fault(&AdoptedSegments::index_name(place.segments().start), 0, reason);

@@ -1,6 +1,6 @@
 //! Approximate counts of how often ranges of runs and of the log were read. A read that fills the page cache costs more
-//! than one that bypasses it, and most of a run is read once. So the first read of a range of a run bypasses the cache,
-//! and the second one fills it. Data in the log is recent, and its first read fills the cache for other readers.
+//! than one that bypasses it, and most of a run is read once. So only the first read of a range may bypass the
+//! cache, and the second one fills it.
 
 use ottla_types::SplitMix64;
 use std::ops::Range;

@@ -1,19 +1,19 @@
-//! Adopted segments: the indexes in which readers find the batches of adopted parts, and the holes that replace dead
-//! batches.
+//! Adopted segments: the indexes in which readers find the batches of adopted parts, and the erasure of dead batches.
 //!
-//! An index is about 0.3 % of its segment and never changes, so caching it is left to the operating system.
+//! An index is about 0.3 % of its segment, so caching it is left to the operating system. It changes only if it has to
+//! be rebuilt.
 
 mod holes;
 mod index_file;
 
-pub use holes::SweepOutcome;
+pub use holes::{DeadStretches, SweepOutcome};
 
 use crate::blob::{BlobStore, Existing, FileBlobs};
 use crate::names::{Companion, index_name, segment_name};
 use crate::runs::RunError;
 use crate::segments::SegmentFiles;
-use index_file::IndexFile;
 use ottla_disk_format::segment_index::{IndexEntry, NO_PART, SegmentId};
+use ottla_disk_format::segment_search::{SegmentContents, search_segment};
 use ottla_types::record::{AdoptedPlace, RunPart, StoredBatch};
 use ottla_types::{LogPosition, Offset};
 use std::collections::BTreeMap;
@@ -52,12 +52,51 @@ impl<'a> AdoptedSegments<'a> {
         self.files.has_companion(Companion::Index(segment))
     }
 
-    /// Fails if the segment has an index already, because a state in the history may depend on that one.
+    /// Whether a segment's index has replaced a damaged one. It then lists only the parts that were live at that time,
+    /// and may lack some of their offsets.
+    pub fn is_rebuilt(&self, segment: u64) -> Result<bool, RunError> {
+        let mut is_rebuilt = false;
+        index_file::visit(self.files, self.id(segment), NO_PART, Offset(0), &mut |(_, first)| {
+            is_rebuilt = first.log_range().is_some_and(|range| range.is_empty());
+            false
+        })?;
+        Ok(is_rebuilt)
+    }
+
+    /// Whether the indexes may list less than the part once had.
+    pub fn may_lack_offsets(&self, place: AdoptedPlace) -> bool {
+        place.segments().any(|segment| self.is_rebuilt(segment).unwrap_or(false))
+    }
+
+    /// Finds the batches and markers of a segment without its index. `proceed` receives the size of each read.
+    pub fn search(
+        &self,
+        segment: u64,
+        proceed: &mut dyn FnMut(u64) -> bool,
+    ) -> Result<SegmentContents, RunError> {
+        if !self.files.is_live(segment) {
+            return Ok(SegmentContents::default());
+        }
+        let geometry = self.files.identity.geometry;
+        let mut search = || {
+            let file = self.files.segment(segment)?;
+            let end = geometry.start_of(segment) + file.size()?.min(geometry.segment_size());
+            search_segment(geometry.first_group(segment)..end, |position, buffer| {
+                if !proceed(buffer.len() as u64) {
+                    return Err(io::ErrorKind::Interrupted.into());
+                }
+                file.read_at(buffer, geometry.offset_of(position)).map(drop)
+            })
+        };
+        search().map_err(medium_error(segment_name(segment)))
+    }
+
     pub(crate) fn write_index(
         &self,
         segment: u64,
         parts: &BTreeMap<LogPosition, Vec<StoredBatch>>,
         others: &[Range<u64>],
+        existing: Existing,
     ) -> Result<(), RunError> {
         // A segment that erasure has ended early must not keep all of its preallocated space.
         let trimmed = self.files.segment(segment).and_then(|file| file.release_allocation());
@@ -67,7 +106,7 @@ impl<'a> AdoptedSegments<'a> {
             let mut file = FileBlobs::new(Arc::clone(&self.files.medium)).create(&name)?;
             file.append(&self.id(segment).encode_index(parts, others))?;
             file.seal()?;
-            file.publish(Existing::Keep)
+            file.publish(existing)
         };
         self.files.add_companion(Companion::Index(segment));
         write().map_err(medium_error(name.clone()))
@@ -76,7 +115,7 @@ impl<'a> AdoptedSegments<'a> {
     /// All entries of a segment's index, including those of dead parts.
     pub fn entries(&self, segment: u64) -> Result<Vec<IndexEntry>, RunError> {
         let mut entries = Vec::new();
-        IndexFile::open(self.files, self.id(segment))?.visit(NO_PART, Offset(0), &mut |entry| {
+        index_file::visit(self.files, self.id(segment), NO_PART, Offset(0), &mut |entry| {
             entries.push(entry);
             true
         })?;
@@ -103,6 +142,9 @@ impl<'a> AdoptedSegments<'a> {
                 return Ok(());
             }
         }
+        if self.may_lack_offsets(place) {
+            return Ok(());
+        }
         let what = format!("it does not list offset {} of its part", part.last_offset.0);
         Err(RunError::Damaged { file: index_name(end.saturating_sub(1)), offset: 0, what })
     }
@@ -115,8 +157,9 @@ impl<'a> AdoptedSegments<'a> {
         from: Offset,
         visit: &mut dyn FnMut(StoredBatch) -> bool,
     ) -> Result<(), RunError> {
-        let index = IndexFile::open(self.files, self.id(segment))?;
-        index.visit(place.start, from, &mut |(part, batch)| part == place.start && visit(batch))
+        index_file::visit(self.files, self.id(segment), place.start, from, &mut |(part, batch)| {
+            part == place.start && visit(batch)
+        })
     }
 
     /// The last segment in which the part's batches begin at or before `offset`. This is a binary search that steps

@@ -17,13 +17,14 @@ use crate::history::read_manifest;
 use crate::medium::{Medium, MediumFile};
 use crate::names::{IDENTITY, Listing, manifest_name, run_name, segment_name, snapshot_name};
 use crate::recovery::{current_end, list, read_identity};
-use ottla_disk_format::BLOCK;
 use ottla_types::Millis;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::sync::Arc;
 
 const CHUNK_BYTES: usize = 1 << 20;
+/// Shorter stretches of zeros are copied. Each hole would cost the copy another write, and fragment its volume.
+const MIN_HOLE_BYTES: usize = 256 << 10;
 
 /// Copies a log to an empty medium, with everything that was acknowledged before the call. `progress` receives the
 /// number of bytes of each chunk. If the source is a backup itself, its time is returned.
@@ -141,10 +142,10 @@ impl Copier<'_> {
     }
 }
 
-/// Skips blocks of zeros so that holes stay holes, but writes the last block of the file to set its `size`.
+/// Skips long stretches of zeros so that holes stay holes, but writes the end of the file to set its `size`.
 fn write_sparse(to: &dyn MediumFile, bytes: &[u8], offset: u64, size: u64) -> io::Result<()> {
-    let starts = (0..bytes.len()).step_by(BLOCK as usize);
-    let blocks: Vec<_> = starts.map(|start| start..bytes.len().min(start + BLOCK as usize)).collect();
+    let starts = (0..bytes.len()).step_by(MIN_HOLE_BYTES);
+    let blocks: Vec<_> = starts.map(|start| start..bytes.len().min(start + MIN_HOLE_BYTES)).collect();
     let is_hole = |block: &Range<usize>| {
         offset + (block.end as u64) < size && bytes[block.clone()].iter().all(|byte| *byte == 0)
     };

@@ -1,12 +1,15 @@
 //! Limits how much of a disk the jobs that can wait take from the work that producers wait for.
 //!
 //! A device serves its queue roughly in order, so every request of a merge or a compaction delays the log's next sync.
-//! These jobs therefore spend from one budget, which the more urgent work refills as it progresses: normally the log,
-//! and the flush while that is behind. This needs no estimate of the device's speed. A device with time to spare
-//! finishes the urgent work sooner, and so refills the budget more often.
+//! These jobs, read-ahead and freeing therefore spend from one budget, which the more urgent work refills as it
+//! progresses: normally the log, and the flush while that is behind. This needs no estimate of the device's speed. A
+//! device with time to spare finishes the urgent work sooner, and so refills the budget more often.
 //!
 //! The flush normally doesn't wait. But it syncs rarely, so on a saturated device it gets several turns for each one of
 //! the log, which then cannot catch up. While the log is *congested*, the flush may only write as much as the log does.
+
+#[cfg(test)]
+mod queue_model;
 
 use ottla_disk_format::GROUP_CAP;
 use ottla_sync::{Condvar, Mutex};
@@ -14,6 +17,8 @@ use std::time::{Duration, Instant};
 
 /// The full budget. It is half of the largest group, so a log that is behind gets twice as much as the jobs.
 const FULL_BYTES: i64 = 2 << 20;
+/// What one step of freeing is charged. Discarding its 8 MiB takes a cloud's volume about as long as moving this much.
+pub(crate) const FREEING_COST_BYTES: u64 = 1 << 20;
 /// A flush that is behind moves this many bytes for each byte of the other jobs.
 const FLUSH_WEIGHT: u64 = 4;
 /// How often the budget is refilled while there is no urgent work.
@@ -82,7 +87,7 @@ impl DiskBudget {
     /// Runs `write`, which stores one group of the log with this many bytes.
     pub(crate) fn while_writing_log<T>(&self, bytes: u64, write: impl FnOnce() -> T) -> T {
         let begun = Instant::now();
-        self.account.lock().writing_since = Some(begun);
+        self.account.lock().is_writing = true;
         let outcome = write();
         let now = Instant::now();
         self.update(|account| {
@@ -93,11 +98,6 @@ impl DiskBudget {
             }
         });
         outcome
-    }
-
-    /// Whether the log has been waiting for a slow group at some point since `begun`.
-    pub(crate) fn was_log_slow_since(&self, begun: Instant) -> bool {
-        self.account.lock().was_log_slow_since(begun, Instant::now())
     }
 
     fn update(&self, change: impl FnOnce(&mut Account)) {
@@ -114,8 +114,8 @@ struct Account {
     /// Negative after a request that was larger than the rest of the budget.
     balance_bytes: i64,
     last_refill: Instant,
-    /// When the log began the group that it is writing.
-    writing_since: Option<Instant>,
+    /// The log is writing a group.
+    is_writing: bool,
     prefers_flush: bool,
     has_waiter: bool,
     /// What the flush may still write while the log is congested.
@@ -130,7 +130,7 @@ impl Account {
         Account {
             balance_bytes: FULL_BYTES,
             last_refill: now,
-            writing_since: None,
+            is_writing: false,
             prefers_flush: false,
             has_waiter: false,
             flush_balance_bytes: 0,
@@ -146,16 +146,10 @@ impl Account {
         (now < end).then(|| end - now)
     }
 
-    fn was_log_slow_since(&self, begun: Instant, now: Instant) -> bool {
-        // A group needs `SLOW_GROUP` to prove slow. Until then, the one before it stands in for it.
-        self.writing_since.is_some_and(|since| since + SLOW_GROUP <= now)
-            || self.last_slow_group.is_some_and(|ended| begun < ended + SLOW_GROUP)
-    }
-
     /// Fails with the time after which the caller should try again, unless the account changes earlier.
     fn try_spend(&mut self, bytes: u64, now: Instant) -> Result<(), Duration> {
         // A congested log isn't idle between two groups: its producers are about to send what they have held back.
-        let is_busy = self.writing_since.is_some() || self.prefers_flush || self.congestion(now).is_some();
+        let is_busy = self.is_writing || self.prefers_flush || self.congestion(now).is_some();
         let interval = if is_busy { STALLED_REFILL } else { IDLE_REFILL };
         if self.last_refill + interval <= now {
             self.refill(FULL_BYTES, now);
@@ -189,7 +183,7 @@ impl Account {
     }
 
     fn end_log_write(&mut self, now: Instant) {
-        self.writing_since = None;
+        self.is_writing = false;
         if !self.prefers_flush {
             self.refill(FULL_BYTES, now);
         }
@@ -225,7 +219,7 @@ mod tests {
         for _ in 0..10 {
             account.end_log_write(now);
         }
-        account.writing_since = Some(now);
+        account.is_writing = true;
         assert_eq!(admitted(&mut account, now), 2);
         let later = now + STALLED_REFILL / 2;
         account.note_flushed(8 * MIB, later);
@@ -254,7 +248,7 @@ mod tests {
         let empty = || Account { balance_bytes: 0, ..Account::new(now) };
         for (mut account, wait) in [
             (empty(), IDLE_REFILL),
-            (Account { writing_since: Some(now), ..empty() }, STALLED_REFILL),
+            (Account { is_writing: true, ..empty() }, STALLED_REFILL),
             (Account { prefers_flush: true, ..empty() }, STALLED_REFILL),
         ] {
             assert_eq!(account.try_spend(MIB, now), Err(wait));
@@ -321,33 +315,6 @@ mod tests {
             assert_eq!(admitted(&mut account, now), 2);
             assert_eq!(admitted(&mut account, now + 10 * IDLE_REFILL), expected);
         }
-    }
-
-    #[test]
-    fn a_log_that_only_writes_slow_groups_counts_as_slow_at_every_moment() {
-        let mut since = Instant::now();
-        let mut account = Account::new(since);
-        for duration in [SLOW_GROUP, 2 * SLOW_GROUP, 20 * SLOW_GROUP] {
-            account.note_group(4096, SLOW_GROUP, since);
-            account.writing_since = Some(since);
-            for tenths in 0..=10 {
-                let now = since + duration * tenths / 10;
-                assert!(account.was_log_slow_since(now, now), "{tenths} tenths of {duration:?}");
-            }
-            since += duration;
-        }
-    }
-
-    #[test]
-    fn a_slow_group_only_counts_against_work_that_ran_around_that_time() {
-        let ended = Instant::now();
-        let mut account = Account::new(ended);
-        account.note_group(MIB, SLOW_GROUP, ended);
-        let now = ended + 4 * SLOW_GROUP;
-        account.note_group(4 * MIB, SLOW_GROUP / 2, now - SLOW_GROUP / 2);
-        account.writing_since = Some(now - SLOW_GROUP / 2);
-        assert!(account.was_log_slow_since(ended, now));
-        assert!(!account.was_log_slow_since(ended + SLOW_GROUP, now));
     }
 
     #[test]

@@ -139,11 +139,6 @@ pub(crate) trait GroupStore: Send + Sync {
         false
     }
 
-    /// Whether the bytes at `position` were written through the page cache a short while ago.
-    fn was_cached(&self, _position: u64) -> bool {
-        false
-    }
-
     /// What the groups leave to background jobs, if they are written to a medium.
     fn disk_budget(&self) -> Option<Arc<DiskBudget>> {
         None

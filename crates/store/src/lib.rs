@@ -7,7 +7,7 @@
 //!                                                     ▲                              │ finished
 //!                                                     └── takes what arrived ◀───────┘
 //!   fill thread: the store's background work (next segment, zeros ahead of the writer), freeing of segments and runs
-//!   ahead thread: reads ahead for sequential readers; it pauses while the writer's syncs are slow
+//!   ahead thread: reads ahead for sequential readers
 //! ```
 //! Two traits separate the log from its storage. The trait in [`group_store`] stores groups; the log, its writer and
 //! its readers use only the trait. The trait in [`blob`] stores snapshots and runs. Both are implemented by files on a
@@ -21,7 +21,6 @@
 
 mod access_counts;
 mod adopted;
-mod backoff;
 mod backup;
 mod backup_end;
 mod blob;
@@ -61,8 +60,7 @@ mod stats;
 pub mod testing;
 mod wal;
 
-pub use adopted::{AdoptedSegments, SweepOutcome};
-pub use backoff::IoBackoff;
+pub use adopted::{AdoptedSegments, DeadStretches, SweepOutcome};
 pub use backup::{back_up, has_backup_end, record_backup_end};
 pub use buffer::JobMemory;
 pub use disk_budget::DiskBudget;
@@ -82,6 +80,7 @@ pub use ottla_disk_format::data_object::CAPACITY as OBJECT_CAPACITY;
 pub use ottla_disk_format::history::Checkpoint;
 pub use ottla_disk_format::record::{decode as decode_record, encode as encode_record};
 pub use ottla_disk_format::run::{BatchHead, CutBatch, PartCutter};
+pub use ottla_disk_format::segment_search::SegmentContents;
 pub use ottla_disk_format::slots::{Excerpt, Timing};
 pub use prefetch::{Prefetch, Urgency, WantedRead};
 pub use range_cache::ReadCacheStats;

@@ -67,7 +67,7 @@ impl Log {
             log.spawn("ottla-wal", |core| core.write_until_stopped())?;
             for _ in 0..log.core.options.read_ahead_threads {
                 log.core.read_ahead.begin();
-                log.spawn("ottla-ahead", |core| core.read_ahead.run(&core.read_pool, &core.stats.syncs))?;
+                log.spawn("ottla-ahead", |core| core.read_ahead_until_stopped())?;
             }
             log.spawn("ottla-fill", |core| core.maintain_until_stopped())?;
             if log.core.remote.is_some() {

@@ -10,7 +10,6 @@ mod bucket_work;
 mod bundle_work;
 mod caller;
 mod content;
-mod freeing_pace;
 mod history_work;
 mod in_flight;
 mod maintenance;
@@ -25,6 +24,7 @@ pub(crate) use writer::GroupChain;
 
 use crate::blob::BlobStore;
 use crate::buffer::Pool;
+use crate::disk_budget::DiskBudget;
 use crate::download_pool::DownloadPool;
 use crate::error::LogFailure;
 use crate::free::{FreeQueue, FreeTarget};
@@ -36,7 +36,6 @@ use crate::recent::RecentGroups;
 use crate::remote::Remote;
 use crate::runs::{RunFiles, Runs};
 use crate::stats::LogStats;
-use freeing_pace::FreeingPace;
 use in_flight::InFlight;
 use ottla_disk_format::Identity;
 use ottla_sync::{Condvar, Mutex, MutexGuard};
@@ -85,7 +84,6 @@ pub(crate) struct LogCore {
     durable: AtomicU64,
     /// The background work is due when the log is durable up to here.
     maintenance_due: AtomicU64,
-    freeing_pace: Mutex<FreeingPace>,
     chain: Mutex<GroupChain>,
     in_flight: Mutex<InFlight>,
     /// The number of groups in flight, for the writer.
@@ -93,6 +91,16 @@ pub(crate) struct LogCore {
 }
 
 impl LogCore {
+    /// What the log leaves of its disk to background work. `None` if the runs are in a bucket.
+    pub(crate) fn disk_budget(&self) -> Option<Arc<DiskBudget>> {
+        if self.remote.is_some() { None } else { self.store.disk_budget() }
+    }
+
+    /// The body of a thread that reads ahead.
+    pub(crate) fn read_ahead_until_stopped(&self) {
+        self.read_ahead.run(&self.read_pool, self.disk_budget().as_deref());
+    }
+
     /// The core of a log that is durable up to `end`.
     pub(crate) fn new(
         options: Options,
@@ -127,7 +135,6 @@ impl LogCore {
             maintenance: Condvar::new(),
             durable: AtomicU64::new(end),
             maintenance_due: AtomicU64::new(0),
-            freeing_pace: Mutex::new(FreeingPace::default()),
             chain: Mutex::new(chain),
             in_flight: Mutex::default(),
             in_flight_len: AtomicUsize::new(0),

@@ -60,7 +60,13 @@ pub trait Medium: Send + Sync + 'static {
     fn copies_on_write(&self) -> bool {
         false
     }
+    /// Whether [`MediumFile::punch`] can be relied on to give space back. With copy-on-write, an extent may stay whole
+    /// as long as any of it is in use.
+    fn holes_free_space(&self) -> bool {
+        !self.copies_on_write()
+    }
     /// Permission to free storage, which keeps backups from beginning until it is dropped. None during a backup.
+    /// Several threads can have it at once.
     fn permit_freeing(&self) -> Option<FreeingPermit> {
         Some(Box::new(()))
     }
@@ -119,6 +125,25 @@ pub trait MediumFile: Send + Sync {
     fn punch(&self, _offset: u64, _len: u64) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// Overwrites a range with zeros, through the page cache. The file keeps its size and its extents.
+pub(crate) fn write_zeros(file: &dyn MediumFile, offset: u64, len: u64) -> io::Result<()> {
+    const PIECE: u64 = 256 << 10;
+    let end = offset.saturating_add(len);
+    let mut buffer = vec![0; len.min(PIECE) as usize];
+    for start in (offset..end).step_by(PIECE as usize) {
+        let found = file.read_at(&mut buffer[..(end - start).min(PIECE) as usize], start)?;
+        let piece = &mut buffer[..found];
+        // A range that grows is erased again from its beginning, and a write would fill the holes in it.
+        if let Some(first) = piece.iter().position(|byte| *byte != 0)
+            && let Some(last) = piece.iter().rposition(|byte| *byte != 0)
+        {
+            piece.fill(0);
+            file.write_cached(&piece[first..=last], start + first as u64)?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a read may wait for the medium.

@@ -6,19 +6,17 @@
 //! ```
 
 use crate::access_counts::AccessCounts;
-use crate::backoff::IoBackoff;
 use crate::blob::Blob;
 use crate::buffer::Pool;
+use crate::disk_budget::DiskBudget;
 use crate::group_store::GroupStore;
 use crate::medium::ReadMode;
-use crate::stats::Histogram;
 use bytes::Bytes;
 use ottla_disk_format::{BLOCK, align_up};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 /// Bytes by which a buffer is shifted off its alignment, so that a read into it goes through the page cache. Copies out
 /// of it stay fast.
@@ -35,11 +33,6 @@ const LARGE_READ_BYTES: u64 = 128 << 10;
 const EVICTION_INTERVAL: u32 = 64;
 /// The number of reader positions that are tracked per cached range.
 const READERS_PER_RANGE: usize = 4;
-
-/// The longest pause between two ranges, so that the log's syncs are not slowed down.
-const MAX_PAUSE: Duration = Duration::from_millis(16);
-/// After this time without a job the disk counts as undisturbed by readers.
-const IDLE_TIME: Duration = Duration::from_millis(200);
 
 /// The source of ranges that are read ahead.
 #[derive(Clone)]
@@ -107,8 +100,6 @@ pub(crate) struct ReadAhead {
     /// The maximum gap between two reads that count as sequential, and how much larger the second may be, in bytes.
     slack: u64,
     table: Mutex<FetchTable>,
-    /// The backoff of all threads, and when one last began a job.
-    pace: Mutex<Option<(IoBackoff, Instant)>>,
     /// Wakes a thread that reads.
     work: Condvar,
     /// Wakes readers that wait for a range.
@@ -120,15 +111,7 @@ impl ReadAhead {
     pub(crate) fn new(segment_size: u64) -> ReadAhead {
         let large = LARGE_READ_BYTES.min(segment_size / 16);
         let (table, work, read) = Default::default();
-        ReadAhead {
-            access_counts: AccessCounts::new(),
-            large,
-            slack: large / 2,
-            table,
-            pace: Mutex::default(),
-            work,
-            read,
-        }
+        ReadAhead { access_counts: AccessCounts::new(), large, slack: large / 2, table, work, read }
     }
 
     fn table(&self) -> MutexGuard<'_, FetchTable> {
@@ -229,10 +212,9 @@ impl ReadAhead {
         self.table().threads += 1;
     }
 
-    /// The body of a thread: does the jobs until it is stopped. It pauses while the log's syncs are slow, since
-    /// producers that wait for syncs have priority over lagging consumers.
-    pub(crate) fn run(&self, pool: &Arc<Pool>, syncs: &Histogram) {
-        *self.pace.lock() = Some((IoBackoff::new(syncs.view(), MAX_PAUSE), Instant::now()));
+    /// The body of a thread: does the jobs until it is stopped. Producers come before lagging consumers, so on a disk
+    /// it spends from the budget of background work.
+    pub(crate) fn run(&self, pool: &Arc<Pool>, budget: Option<&DiskBudget>) {
         loop {
             let mut table = self.table();
             while table.jobs.is_empty() && !table.stop {
@@ -241,14 +223,10 @@ impl ReadAhead {
             if table.stop {
                 return;
             }
+            let bytes = table.jobs.front().map_or(0, |(_, range)| range.end - range.start);
             drop(table);
-            // Sleep while holding the lock, so that more threads do not put more load on a slow disk.
-            if let Some((backoff, last)) = &mut *self.pace.lock() {
-                if last.elapsed() > IDLE_TIME {
-                    backoff.begin(syncs.view());
-                }
-                std::thread::sleep(backoff.pause(syncs.view()));
-                *last = Instant::now();
+            if let Some(budget) = budget {
+                budget.spend(bytes);
             }
             self.read_next(pool);
         }
@@ -389,7 +367,7 @@ mod tests {
         ahead.add_job(source(99, &file), &(5 * MIB..6 * MIB));
         assert!(!ahead.add_job(source(99, &file), &(6 * MIB..8 * MIB - 9)));
         ahead.stop();
-        ahead.run(&pool, &Histogram::new(&[1]));
+        ahead.run(&pool, None);
         assert!(ahead.find(19, &(2 * MIB..3 * MIB), true).is_none());
     }
 }

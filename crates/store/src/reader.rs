@@ -1,5 +1,6 @@
 //! Reads batch bytes: from recent groups in memory, else from ranges that were read ahead, else from the store.
 
+mod access;
 mod adopted;
 mod backlog;
 mod status;
@@ -11,6 +12,7 @@ use crate::recent::MemoryReservation;
 use crate::remote::{DataObjects, Noticeboard, WriteWaiter};
 use crate::runs::Runs;
 use crate::space_reserve::ReserveLoan;
+use access::{Access, Read, Span};
 use bytes::{Bytes, BytesMut};
 use ottla_disk_format::{BLOCK, align_up};
 use ottla_types::LogPosition;
@@ -32,15 +34,6 @@ const SCAN_PIECE_BYTES: u64 = 1 << 20;
 /// Scattered batches are loaded this many at a time. One by one, each would wait for a round trip to a cloud's volume,
 /// while many more would queue up in front of the log's writes.
 const HINTED_SPANS: usize = 16;
-
-/// What one access reads.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Span {
-    OneBatch,
-    SeveralBatches,
-    /// Little, or with much of other partitions in between, whose readers should find that in the page cache.
-    Scattered,
-}
 
 /// Reads durable bytes of the log. Clones share one log.
 #[derive(Clone)]
@@ -103,6 +96,11 @@ impl LogReader {
     /// Bytes of the largest record that the log takes: half a segment.
     pub fn largest_record(&self) -> u64 {
         self.core.store.largest_entry()
+    }
+
+    /// Whether punching a hole into a segment gives its space back.
+    pub fn holes_free_space(&self) -> bool {
+        self.core.store.segment_files().is_some_and(|files| files.medium.holes_free_space())
     }
 
     /// Bytes of a segment.
@@ -301,46 +299,41 @@ impl LogReader {
         Ok(())
     }
 
-    /// Takes a range from the page cache if the writer has left it there, and otherwise reads past the cache.
+    /// Reads through the page cache, where the writer leaves the groups that the next scan will want.
     fn read_for_scan(&self, range: &Range<u64>) -> io::Result<Bytes> {
         let len = (range.end - range.start) as usize;
-        if !self.core.store.was_cached(range.start) {
-            return self.read_in_blocks(range);
-        }
-        // A non-blocking read would start to load evicted pages, which a direct read would then fetch a second time.
+        self.core.store.note_read(range.start);
         let mut buffer = self.core.read_pool.take(SHIFT + len);
         buffer.resize_for_read(SHIFT + len);
         self.core.store.read(range.start, &mut buffer.as_mut()[SHIFT..], ReadMode::Blocking)?;
         Ok(Bytes::from_owner(buffer).slice(SHIFT..))
     }
 
-    /// Whether the first read of a range on disk bypasses the page cache. It does if the range is so old that few
-    /// readers will want it at about the same time. It also does for a single large batch, because the kernel's
-    /// read-ahead would often load data of other partitions.
-    fn bypasses_cache(&self, position: u64, span: Span) -> bool {
+    /// How to read a range that is not among the recent groups.
+    fn access(&self, range: &Range<u64>, span: Span) -> Access {
         let store = &self.core.store;
-        let is_old = position + 2 * store.segment_size() < self.core.durable();
-        !self.has_bucket() && (is_old || (span == Span::OneBatch && !store.is_memory()))
+        let ahead = &self.core.read_ahead;
+        Access::of(Read {
+            span,
+            is_large: range.end - range.start >= ahead.large,
+            was_written_to_cache: store.note_read(range.start),
+            was_read_before: ahead.access_counts.count(LOG_KEY, range) > 0,
+            is_old: range.start + 2 * store.segment_size() < self.core.durable(),
+            is_on_disk: !self.has_bucket() && !store.is_memory(),
+        })
     }
 
-    /// Starts prefetching a batch that a reader will need next, if it is large, on disk, and has not been read before.
+    /// Starts prefetching a batch that a reader will need next, if the page cache would not have it.
     pub fn read_ahead(&self, position: LogPosition, len: usize) {
-        let ahead = &self.core.read_ahead;
         let range = position.0..position.0 + len as u64;
-        if len as u64 >= ahead.large
-            && self.bypasses_cache(range.start, Span::OneBatch)
-            && range.end <= self.core.durable()
+        if range.end <= self.core.durable()
             && self.recent(position, len).is_none()
-            && ahead.access_counts.count(LOG_KEY, &range) == 0
-            && !self.core.store.note_read(range.start)
+            && self.access(&range, Span::OneBatch) == Access::Alone
         {
             let blocks = range.start / BLOCK * BLOCK..align_up(range.end);
             let target = ReadTarget::Log(Arc::clone(&self.core.store));
-            ahead.request(
-                ReadSource { target, end: blocks.end, cached: false },
-                blocks,
-                &self.core.read_pool,
-            );
+            let source = ReadSource { target, end: blocks.end, cached: false };
+            self.core.read_ahead.request(source, blocks, &self.core.read_pool);
         }
     }
 
@@ -349,29 +342,27 @@ impl LogReader {
     fn read_stored(&self, position: u64, len: usize, mode: ReadMode, span: Span) -> io::Result<Bytes> {
         let store = &self.core.store;
         let ahead = &self.core.read_ahead;
-        if store.note_read(position) || (len as u64) < ahead.large || span == Span::Scattered {
-            return self.read_store(position, len, mode);
-        }
         let range = position..position + len as u64;
-        if mode == ReadMode::NonBlocking && ahead.access_counts.count(LOG_KEY, &range) > 0 {
+        let access = self.access(&range, span);
+        let may_be_cached = || ahead.access_counts.count(LOG_KEY, &range) > 0;
+        if access == Access::Cached || (mode == ReadMode::NonBlocking && may_be_cached()) {
             return self.read_store(position, len, mode);
         }
         let found = ahead.find(LOG_KEY, &range, mode == ReadMode::Blocking);
         if found.is_none() && mode == ReadMode::NonBlocking {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        // As with runs, the first read of a range may bypass the page cache.
-        let is_direct = ahead.access_counts.add(LOG_KEY, &range) == 0 && self.bypasses_cache(position, span);
+        ahead.access_counts.add(LOG_KEY, &range);
         let bytes = match found {
             Some(bytes) if store.is_live(store.segment_of(position)) => bytes,
             // If the segment was freed, go to the store so that it reports the error.
-            _ if is_direct => self.read_in_blocks(&range)?,
-            _ => self.read_store(position, len, mode)?,
+            _ if access == Access::CachedStream => self.read_store(position, len, mode)?,
+            _ => self.read_in_blocks(&range)?,
         };
-        if is_direct && span == Span::OneBatch {
+        if access == Access::Alone {
             ahead.release(LOG_KEY, &range);
         } else {
-            self.continue_from(&range, !is_direct);
+            self.continue_from(&range, access == Access::CachedStream);
         }
         Ok(bytes)
     }

@@ -45,6 +45,8 @@ pub(crate) struct SegmentFiles {
     copies_on_write: bool,
     /// Bytes that new segments leave free for the next snapshot.
     kept_free: AtomicU64,
+    /// The segments whose index a read has found damaged or missing.
+    pub(crate) damaged_indexes: Mutex<BTreeSet<u64>>,
 }
 
 #[derive(Default)]
@@ -97,6 +99,7 @@ impl SegmentFiles {
             table: Mutex::new(table),
             copies_on_write,
             kept_free: AtomicU64::new(0),
+            damaged_indexes: Mutex::default(),
         }
     }
 

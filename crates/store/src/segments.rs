@@ -138,7 +138,7 @@ impl SegmentStore {
         let file = self.files.segment(number).map_err(failure("opening"))?;
         let offset = self.geometry().offset_of(group.position);
         let timer = StallTimer::start("disk: write of the log");
-        let is_cached = self.caching.lock().covers(group.position);
+        let is_cached = self.caching.lock().caches(&(group.position..end));
         let bytes = group.buffer.as_ref();
         let written = if is_cached { file.write_cached(bytes, offset) } else { file.write_at(bytes, offset) };
         written.map_err(failure("writing"))?;
@@ -277,10 +277,6 @@ impl GroupStore for SegmentStore {
     fn note_read(&self, position: u64) -> bool {
         let written = self.extent().written;
         self.caching.lock().note_read(position, written)
-    }
-
-    fn was_cached(&self, position: u64) -> bool {
-        self.caching.lock().covers(position)
     }
 
     fn disk_budget(&self) -> Option<Arc<DiskBudget>> {

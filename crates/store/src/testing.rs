@@ -58,6 +58,7 @@ struct MediumState {
     fault_points: Vec<FaultPoint>,
     capacity: u64,
     is_being_backed_up: bool,
+    holes_free_space: bool,
     names: BTreeMap<String, usize>,
     /// States of the names since they were last synced, oldest first; the first is the synced one.
     history: Vec<BTreeMap<String, usize>>,
@@ -89,6 +90,7 @@ impl FaultMedium {
             fault_points: Vec::new(),
             capacity: u64::MAX,
             is_being_backed_up: false,
+            holes_free_space: true,
             names: BTreeMap::new(),
             history: vec![BTreeMap::new()],
             files: Vec::new(),
@@ -133,6 +135,11 @@ impl FaultMedium {
     /// Stands in for the lock that a backup holds on a disk.
     pub fn set_being_backed_up(&self, is_being_backed_up: bool) {
         self.state().is_being_backed_up = is_being_backed_up;
+    }
+
+    /// Sets what it answers to [`Medium::holes_free_space`].
+    pub fn set_holes_free_space(&self, holes_free_space: bool) {
+        self.state().holes_free_space = holes_free_space;
     }
 
     /// Leaves space for `bytes` more.
@@ -197,6 +204,7 @@ impl FaultMedium {
             fault_points: Vec::new(),
             capacity: state.capacity,
             is_being_backed_up: false,
+            holes_free_space: state.holes_free_space,
             names: state.names.clone(),
             history: state.history.clone(),
             files: files.collect(),
@@ -350,6 +358,10 @@ impl MediumState {
 }
 
 impl Medium for FaultMedium {
+    fn holes_free_space(&self) -> bool {
+        self.state().holes_free_space
+    }
+
     fn permit_freeing(&self) -> Option<FreeingPermit> {
         (!self.state().is_being_backed_up).then(|| Box::new(()) as FreeingPermit)
     }

@@ -79,7 +79,10 @@ pub(crate) struct Machine {
 
 impl Machine {
     pub(crate) fn new(world: Arc<World>, mut random: Random, orders: UnboundedReceiver<Order>) -> Machine {
-        let medium = FaultMedium::new(random.next());
+        let medium_seed = random.next();
+        let medium = FaultMedium::new(medium_seed);
+        // Where holes free nothing, adopted segments are evacuated instead.
+        medium.set_holes_free_space(medium_seed.is_multiple_of(2));
         let wall = Wall { base: EPOCH, since: Instant::now() };
         Machine {
             bucket: world.plan.has_bucket().then(|| crate::bucket::create(world.plan.seed)),

@@ -11,7 +11,9 @@ mod adopted;
 mod assignment;
 mod compact;
 mod error;
+mod evacuate;
 mod execution;
+mod index_repair;
 mod inspect;
 mod job;
 mod log_window;
@@ -92,19 +94,30 @@ impl Rewriter {
                 "removed runs that were released, or written but never installed"
             );
         }
-        let storage = Storage { segment_bytes: log.segment_size(), has_bucket: log.reader().has_bucket() };
+        let reader = log.reader();
+        let storage = Storage {
+            segment_bytes: log.segment_size(),
+            has_bucket: reader.has_bucket(),
+            holes_free_space: reader.holes_free_space(),
+        };
         let is_new_log = recovered.snapshot.is_none() && recovered.records == 0;
         let replayed = if is_new_log { LogPosition(0) } else { recovered.end };
+        let mut planner = Planner::new(now, shard, storage, replayed);
+        for segment in shard.partitions().adopted_segments() {
+            if reader.adopted().is_ok_and(|adopted| !adopted.has_index(segment)) {
+                planner.note_damaged_index(now, segment);
+            }
+        }
         Ok(Rewriter {
-            planner: Planner::new(now, shard, storage, replayed),
+            planner,
             jobs: BTreeMap::new(),
             accepted: 0,
             has_deleted: false,
             max_shares: shard.catalog().settings().threads().rewrite,
-            reader: log.reader(),
+            reader,
             object_sweep: ObjectSweep::new(shard),
             workers: Arc::default(),
-            pace: Pace::new(log.reader(), !log.is_driven()),
+            pace: Pace::new(&log.reader(), !log.is_driven()),
             runs,
             metrics,
             next_debt_update: now,
@@ -128,6 +141,9 @@ impl Rewriter {
         self.metrics.adopted_bytes.set(shard.partitions().adopted_bytes());
         if self.object_sweep.is_due(now) && !self.planner.is_flushing() {
             self.object_sweep.sweep(now, shard, log);
+        }
+        for segment in self.reader.take_damaged_indexes() {
+            self.planner.note_damaged_index(now, segment);
         }
         if self.planner.deadline() <= now {
             self.planner.set_replay_bounds(ReplayBounds {

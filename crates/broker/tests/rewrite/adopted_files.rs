@@ -1,9 +1,11 @@
 //! Verification, backups and salvage of adopted segments, with holes and without.
 
 use crate::rewrite::world::{SEGMENT, World, at, poll};
+use bytes::Bytes;
 use ottla_salvage::{Folder, Remaining, verify, write_folder};
 use ottla_store::testing::{Fault, FaultMedium};
 use ottla_store::{Medium, back_up};
+use ottla_types::Millis;
 use ottla_wire::batch::BatchHeader;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,6 +44,16 @@ pub(crate) fn damaged_files(world: &World) -> Vec<String> {
         Vec::from_iter(verify(&folder(world)).unwrap().faults.into_iter().map(|fault| fault.location.file));
     files.dedup();
     files
+}
+
+/// Asserts that the files are intact, and that topic 1 has these batches and markers.
+#[track_caller]
+fn assert_holds(world: &World, expected: &[Bytes]) {
+    let offsets =
+        |all: &[Bytes]| Vec::from_iter(all.iter().map(|one| BatchHeader::parse(one).unwrap().base_offset));
+    let found = world.batches(at(1));
+    assert_eq!((damaged_files(world), offsets(&found)), (vec![], offsets(expected)));
+    assert!(found == expected);
 }
 
 fn start_on(medium: FaultMedium) -> World {
@@ -141,17 +153,63 @@ fn a_damaged_batch_is_reported_and_is_all_that_a_salvage_loses() {
 
 #[test]
 fn a_salvage_finds_the_batches_of_a_damaged_or_missing_index_in_its_segment() {
-    for is_missing in [false, true] {
-        let world = filled();
+    for (world, is_missing) in [(filled(), false), (filled(), true), (with_holes(), false)] {
         let expected = world.batches(at(1));
         if is_missing {
             world.medium.remove(INDEX).unwrap()
         } else {
             world.medium.damage(INDEX, 20, b"xx")
         }
-        assert_eq!(damaged_files(&world), [INDEX]);
+        assert_eq!(damaged_files(&world), Vec::from_iter((!is_missing).then_some(INDEX)));
         let (copy, lost) = salvage(&world);
         assert_eq!((copy.batches(at(1)), lost), (expected, vec![]));
+    }
+}
+
+#[test]
+fn a_start_rebuilds_any_missing_indexes_as_they_were() {
+    for original in [filled(), with_holes()] {
+        let indexes = original.files("index-");
+        for missing in [&indexes[2..3], &indexes[1..3], &indexes[..]] {
+            let medium = original.medium.fork(1);
+            missing.iter().for_each(|(name, _)| medium.remove(name).unwrap());
+            let mut world = start_on(medium);
+            world.run(20);
+            assert_holds(&world, &original.batches(at(1)));
+            let mut adopted = world.driven.shard().partitions().adopted_segments();
+            assert!(adopted.all(|segment| world.files(&format!("index-{segment:012}")).len() == 1));
+        }
+    }
+}
+
+#[test]
+fn a_damaged_length_in_a_segment_without_an_index_costs_one_batch() {
+    let mut world = with_holes();
+    let mut expected = world.batches(at(1));
+    let position = world.position_of(1, 18);
+    let segment = position / SEGMENT;
+    // This covers the record's length and most of its fields.
+    world.medium.damage(&Folder::segment_name(segment), (position % SEGMENT) as usize - 100, &[0xa5; 80]);
+    world.medium.remove(&format!("index-{segment:012}")).unwrap();
+    world.restart(false);
+    world.run(60);
+    expected.remove(18);
+    assert_holds(&world, &expected);
+}
+
+#[test]
+fn a_read_returns_the_batches_before_a_damaged_one() {
+    let world = with_holes();
+    let expected = world.batches(at(1));
+    let position = world.position_of(1, 18);
+    world.medium.damage(
+        &Folder::segment_name(position / SEGMENT),
+        (position % SEGMENT) as usize + 1000,
+        b"x",
+    );
+    for (offset, batch) in (0..).zip(&expected) {
+        let first = world.read(&world.plan(at(1), offset, 1 << 20)).ok().map(|all| all[0].clone());
+        assert_eq!(first.as_ref(), (offset != 18).then_some(batch), "{offset}");
     }
 }
 
@@ -194,6 +252,8 @@ fn with_aborts(configs: &[(&str, &str)]) -> World {
         let mut offer = world.offer(2, 7500, None);
         assert!(poll(&mut offer).is_none());
         owner = world.end(owner, round % 3 > 0);
+        // A hole that covers this batch and the last one also takes the marker between them.
+        world.produce(2, 100).unwrap();
     }
     // Moves the last transaction out of the tail.
     (0..40).for_each(|_| _ = world.produce(2, 7500).unwrap());
@@ -213,6 +273,23 @@ fn read_committed_stays_exact_when_an_index_takes_abort_markers_with_it() {
         losses += assert_exact(&world, committed(&original), &index);
     }
     assert!(losses > 0);
+}
+
+#[test]
+fn a_rebuilt_index_has_the_abort_markers_that_holes_have_taken() {
+    let mut original = with_aborts(&[("ottla.adopt.min.batch.bytes", "0")]);
+    original.delete(2);
+    original.run(60);
+    let medium = original.medium.fork(1);
+    original.files("index-").iter().for_each(|(name, _)| medium.remove(name).unwrap());
+    let mut world = start_on(medium);
+    world.run(25);
+    assert!(world.batches(at(1)).len() < original.batches(at(1)).len(), "no marker was lost");
+    assert_eq!((damaged_files(&world), committed(&world)), (vec![], committed(&original)));
+    // With the default settings, these holes count as waste, so the segments are evacuated.
+    world.run(200);
+    assert_eq!(world.driven.shard().partitions().adopted_bytes(), 0);
+    assert_eq!((damaged_files(&world), committed(&world)), (vec![], committed(&original)));
 }
 
 #[test]
@@ -263,8 +340,9 @@ fn read_committed_stays_exact_when_the_log_loses_the_end_of_a_transaction() {
 }
 
 #[test]
-fn a_damaged_index_fails_only_the_reads_that_need_it() {
-    let world = filled();
+fn a_damaged_index_fails_only_the_reads_that_need_it_and_is_then_rebuilt() {
+    let mut world = filled();
+    let expected = world.batches(at(1));
     let segments =
         Vec::from_iter((0..30).step_by(3).map(|offset| (offset, world.position_of(1, offset) / SEGMENT)));
     world.medium.damage(INDEX, 20, b"xx");
@@ -276,6 +354,31 @@ fn a_damaged_index_fails_only_the_reads_that_need_it() {
             "{offset}"
         );
     }
+    // A backup has an earlier state, whose parts the new index might lack.
+    world.medium.set_being_backed_up(true);
+    world.run(5);
+    assert_eq!(damaged_files(&world), [INDEX]);
+    world.medium.set_being_backed_up(false);
+    world.run(5);
+    assert_holds(&world, &expected);
+}
+
+#[test]
+fn a_power_failure_during_an_evacuation_leaves_no_damage() {
+    // With the default settings, its holes count as waste.
+    let original = with_holes();
+    let expected = original.batches(at(1));
+    for step in (1..=240).step_by(3) {
+        let mut world = start_on(original.medium.fork(step));
+        while world.driven.host().metrics().maintenance.reclaim.written_bytes.get() == 0 {
+            assert!(world.now < original.now.after(Millis(100_000)), "nothing is evacuated");
+            world.run(1);
+        }
+        world.medium.fail_at(world.medium.steps() + step, Fault::Crash);
+        world.run(20);
+        world.restart(true);
+        assert_holds(&world, &expected);
+    }
 }
 
 #[test]
@@ -285,6 +388,8 @@ fn a_power_failure_during_a_sweep_leaves_no_damage() {
     let expected = original.batches(at(1));
     for step in 1..=30 {
         let mut world = start_on(original.medium.fork(step));
+        world.more = original.more.clone();
+        world.restart(false);
         while world.files("holes-").is_empty() {
             assert!(world.now < original.now, "nothing is swept");
             world.run(1);

@@ -1,5 +1,6 @@
 //! Batches stay in their segments, and are rewritten only when that frees space or compaction needs it.
 
+use crate::rewrite::adopted_files::damaged_files;
 use crate::rewrite::world::{BOUND, SEGMENT, World, at, options};
 use ottla_broker::host::drive;
 use ottla_core::catalog::{AlterConfigs, ConfigChange, ConfigOp, ConfigTarget};
@@ -110,7 +111,7 @@ fn a_reader_whose_batches_were_punched_out_has_to_plan_again() {
 
 /// Topic 1 has one batch in each segment, and topic 2 has the others.
 fn with_a_small_topic() -> World {
-    let mut world = world(&[EVERY_SEGMENT]);
+    let mut world = world(&[("ottla.adopt.min.batch.bytes", "7000")]);
     fill(&mut world, 30, &[[(1, LARGE)].as_slice(), &[(2, LARGE); 6]].concat());
     assert!(world.files("segment-").len() >= 30);
     world
@@ -119,10 +120,11 @@ fn with_a_small_topic() -> World {
 #[test]
 fn a_small_topic_does_not_pin_the_segments_of_a_busy_one() {
     let mut world = with_a_small_topic();
+    let before = rewritten(&world);
     world.delete_before(2, 180);
     world.run(200);
     assert!(world.files("segment-").len() <= 3, "{:?}", world.files("segment-"));
-    assert!(rewritten(&world) < 31 * LARGE as u64);
+    assert!(rewritten(&world) - before < 31 * LARGE as u64);
     check_with_a_crash(&mut world);
 }
 
@@ -163,15 +165,65 @@ fn a_damaged_part_stays_where_it_is_and_is_not_tried_again() {
 }
 
 #[test]
-fn a_start_is_refused_without_an_adopted_segment_or_its_index() {
+fn a_start_is_refused_without_an_adopted_segment() {
     let mut world = world(&[]);
     fill(&mut world, 300, &[(1, LARGE)]);
-    for name in ["segment-000000000003", "index-000000000003"] {
-        let medium = world.medium.fork(2);
-        medium.remove(name).unwrap();
-        let error = drive(Arc::new(medium), options(&Default::default()), world.now).unwrap_err().to_string();
-        assert!(error.contains(name), "{error}");
+    let name = "segment-000000000003";
+    let medium = world.medium.fork(2);
+    medium.remove(name).unwrap();
+    let error = drive(Arc::new(medium), options(&Default::default()), world.now).unwrap_err().to_string();
+    assert!(error.contains(name), "{error}");
+}
+
+/// Whether any file has a value of this topic.
+fn has_remains(world: &World, topic: u8) -> bool {
+    let has_value = |bytes: Vec<u8>| bytes.windows(SMALL).any(|window| window == [topic; SMALL]);
+    world.files("").iter().any(|(name, _)| has_value(world.medium.contents(name)))
+}
+
+#[test]
+fn deleting_one_of_two_interleaved_topics_copies_the_other_and_leaves_no_holes() {
+    let mut world = world(&[]);
+    fill(&mut world, 20, &[(1, LARGE)]);
+    fill(&mut world, 40, &[(1, LARGE), (2, LARGE)]);
+    fill(&mut world, 80, &[(1, LARGE)]);
+    let before = (world.batches(at(1)), rewritten(&world));
+    world.delete(2);
+    world.run(150);
+    let copied = (rewritten(&world) - before.1) / LARGE as u64;
+    assert!((38..=48).contains(&copied), "{copied}");
+    assert!(world.files("holes-").len() <= 3 && !has_remains(&world, 2));
+    assert_eq!((world.batches(at(1)), damaged_files(&world)), (before.0, vec![]));
+    check_with_a_crash(&mut world);
+}
+
+#[test]
+fn a_trickle_is_erased_from_adopted_segments_without_copying_them() {
+    let mut world = world(&[]);
+    fill(&mut world, 100, &[(1, 2 * LARGE), (2, SMALL)]);
+    world.delete(2);
+    world.run(150);
+    assert!(rewritten(&world) < 20 * LARGE as u64, "{}", rewritten(&world));
+    assert!(!has_remains(&world, 2) && has_remains(&world, 1));
+    check_with_a_crash(&mut world);
+}
+
+#[test]
+fn an_evacuation_keeps_the_largest_timestamp_and_a_start_inside_a_part() {
+    let mut world = world(&[]);
+    fill(&mut world, 20, &[(1, LARGE)]);
+    fill(&mut world, 20, &[(1, LARGE), (2, LARGE)]);
+    fill(&mut world, 80, &[(1, LARGE)]);
+    world.delete_before(1, 23);
+    world.delete(2);
+    world.run(150);
+    let partition = world.driven.shard().partitions().get(at(1)).unwrap();
+    let time_of = |batch: &bytes::Bytes| Millis(i64::from_be_bytes(batch[35..43].try_into().unwrap()));
+    let batches = world.batches(at(1));
+    for part in partition.parts() {
+        assert_eq!(part.max_timestamp, time_of(&batches[part.last_offset.0 as usize - 23]), "{part:?}");
     }
+    check_with_a_crash(&mut world);
 }
 
 #[test]

@@ -96,8 +96,33 @@ fn restarts_within_the_window_do_not_postpone_the_erasure() {
 }
 
 #[test]
-fn adopted_batches_are_punched_out_only_after_the_window() {
-    let mut world = World::new(&[(KEY, &format!("{WINDOW}000")), ("ottla.adopt.min.batch.bytes", "4000")]);
+fn adopted_batches_are_erased_only_after_the_window() {
+    // With 0, every dead batch becomes a hole. Otherwise these segments are evacuated.
+    for min_bytes in ["0", "4000"] {
+        erase_adopted_batches(min_bytes);
+    }
+}
+
+#[test]
+fn a_past_state_does_not_use_an_index_that_was_rebuilt_without_its_batches() {
+    let mut world = World::new(&[(KEY, &format!("{WINDOW}000")), ("ottla.adopt.min.batch.bytes", "0")]);
+    [GONE, KEPT].into_iter().for_each(|topic| world.create(topic, &[]));
+    for topic in [GONE, KEPT].repeat(45) {
+        world.produce(topic, 7000).unwrap();
+    }
+    let batches = world.batches(at(GONE));
+    let before = make_mistake(&mut world);
+    world.medium.remove("index-000000000003").unwrap();
+    world.restart(false);
+    world.run(10);
+    assert_eq!(world.files("index-000000000003").len(), 1);
+    let mut copy = restore(&world, before).unwrap();
+    copy.run(10);
+    assert_eq!(copy.batches(at(GONE)), batches);
+}
+
+fn erase_adopted_batches(min_bytes: &str) {
+    let mut world = World::new(&[(KEY, &format!("{WINDOW}000")), ("ottla.adopt.min.batch.bytes", min_bytes)]);
     [GONE, KEPT].into_iter().for_each(|topic| world.create(topic, &[]));
     for topic in [GONE, KEPT].repeat(45) {
         world.produce(topic, 7000).unwrap();
@@ -117,7 +142,7 @@ fn adopted_batches_are_punched_out_only_after_the_window() {
     let now = present(&world);
     world.run(2);
     let copy = restore(&world, now).unwrap();
-    assert!(!copy.files("holes-").is_empty() && damaged_files(&copy).is_empty());
+    assert!((min_bytes != "0" || !copy.files("holes-").is_empty()) && damaged_files(&copy).is_empty());
     assert_eq!(copy.batches(at(KEPT)), world.batches(at(KEPT)));
 }
 

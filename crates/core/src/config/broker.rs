@@ -253,7 +253,8 @@ pub const BROKER_KEYS: &[BrokerKey] = &[
         Kind::Long(0, i64::MAX),
         "65536",
         "the average size at which a partition's batches stay in the log instead of being copied into runs; \
-         an eighth of this is enough for a busy partition, and 0 adopts even mostly empty segments",
+         an eighth of this is enough for a busy partition, eight times this is the smallest hole, and 0 \
+         adopts even mostly empty segments",
     ),
     fixed(
         "ottla.bucket.delete.delay.ms",

@@ -4,12 +4,15 @@
 //! parts are never merged. docs/decisions/0074-ordinary-batches-stay-in-their-segments.md has the reasons.
 
 use super::budget::JobCost;
+use super::classes::retention;
 use super::context::{Context, PlannedJob};
 use super::job::{Adoption, Task};
-use crate::partitions::{Install, PartLimits, TailRange, adopted_span, size, time_of};
+use super::survivors::append;
+use super::waste::HolePolicy;
+use crate::partitions::{Install, PartLimits, TailRange, Trimming, adopted_span, size, time_of};
 use ottla_types::record::{AdoptedPlace, RunPart, StoredBatch};
-use ottla_types::{LogPosition, Millis};
-use std::collections::BTreeSet;
+use ottla_types::{LogPosition, Millis, TopicId};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// A segment is kept only if its adopted batches fill this many eighths of it. So they take at most 1.6
@@ -23,6 +26,9 @@ const GROWING_DIVISOR: u64 = 16;
 /// Medium-sized batches are adopted if their partition has at least one in this many bytes of the segment. The reader
 /// of a quieter partition would have to open a file for every few batches.
 const MIN_SHARE: u64 = 512;
+/// A part grows across at most this many segments without a batch of its own. Its reader has to open each of their
+/// indexes.
+const MAX_SKIPPED_SEGMENTS: u64 = 16;
 /// Retention by size deletes whole parts, so a part holds at most this fraction of `retention.bytes`.
 const PARTS_PER_SIZE_LIMIT: u64 = 16;
 
@@ -37,11 +43,33 @@ pub(super) struct Candidate<'a> {
     pub(super) min_bytes: u64,
 }
 
+/// Topics with the same fate lose the batches of a segment at the same time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fate {
+    Expires {
+        retention: Millis,
+        span: Millis,
+    },
+    /// Its size or its clients decide, so it has no companions.
+    Trimmed(TopicId),
+}
+
+impl Fate {
+    fn of(context: &Context<'_>, id: TopicId) -> Fate {
+        match context.shard.catalog().stored_topic(id) {
+            Some(topic) if context.classes.coarse(topic).trimming == Trimming::None => {
+                Fate::Expires { retention: retention(topic), span: adopted_span(&topic.settings) }
+            }
+            _ => Fate::Trimmed(id),
+        }
+    }
+}
+
 /// A part, and those of its batches that are being adopted.
 struct Piece {
     part: RunPart,
     /// None while the part has only markers.
-    start: Option<LogPosition>,
+    place: Option<AdoptedPlace>,
     batches: Vec<StoredBatch>,
 }
 
@@ -65,9 +93,21 @@ impl Candidate<'_> {
         all.sort_unstable_by_key(|range| range.start);
         let used_bytes = all.last()?.end - bounds.start.0;
 
+        let holes = HolePolicy::of(context.shard, context.limits.storage);
+        let qualified =
+            self.ranges.iter().filter_map(|range| Some((range, self.pieces(context, range, used_bytes)?)));
+        let qualified: Vec<_> = qualified.collect();
+        let mut fates = BTreeMap::<Fate, u64>::new();
+        for (range, pieces) in &qualified {
+            *fates.entry(Fate::of(context, range.partition.topic)).or_default() += sizes(pieces).sum::<u64>();
+        }
+        let (main_fate, _) = fates.into_iter().max_by_key(|(_, bytes)| *bytes)?;
+
         let mut adoption = Adoption { segment: self.segment, ..Adoption::default() };
-        for range in self.ranges {
-            if let Some(pieces) = self.pieces(context, range, used_bytes) {
+        for (range, pieces) in qualified {
+            // Batches that are long enough for a hole each can die whenever they like.
+            let average = sizes(&pieces).sum::<u64>() / sizes(&pieces).count().max(1) as u64;
+            if Fate::of(context, range.partition.topic) == main_fate || holes.frees(average) {
                 adoption.add(range, pieces);
             }
         }
@@ -77,9 +117,8 @@ impl Candidate<'_> {
 
         let bytes = adoption.bytes();
         let fills_segment = bytes >= self.min_bytes.max(used_bytes / 8 * MIN_KEPT_EIGHTHS);
-        // Punching a hole takes a device about as long as moving a large batch, and a copy moves each byte twice.
-        let hole_cost = (adoption.others.len() as u64).saturating_mul(settings.adopt_min_batch_bytes);
-        let pays = settings.adopt_min_batch_bytes == 0 || (fills_segment && hole_cost <= 2 * bytes);
+        let wastes_little = holes.waste(&adoption.others, bytes).allows_adoption();
+        let pays = settings.adopt_min_batch_bytes == 0 || (fills_segment && wastes_little);
         (pays && bytes > 0).then_some(adoption)
     }
 
@@ -101,10 +140,13 @@ impl Candidate<'_> {
             span: adopted_span(topic),
         };
         let can_grow = |part: &&RunPart| {
-            let Some(segments) = part.adopted().map(|place| place.segments()) else { return false };
+            let Some(place) = part.adopted() else { return false };
+            let segments = place.segments();
             part.last_offset.plus(1) == first.base_offset
                 && partition.log_start() <= part.base_offset
-                && (segments.end..segments.start + AdoptedPlace::MAX_SEGMENTS).contains(&self.segment)
+                && (segments.end..=segments.end + MAX_SKIPPED_SEGMENTS).contains(&self.segment)
+                && place.can_reach(self.segment)
+                && context.evacuated.is_none_or(|evacuated| !segments.contains(&evacuated))
                 && can_extend(part, first, cut)
                 && partitions.are_adopted(segments.end..self.segment)
         };
@@ -125,6 +167,12 @@ impl Candidate<'_> {
     }
 }
 
+/// The sizes of the batches that are being adopted.
+fn sizes(pieces: &[Piece]) -> impl Iterator<Item = u64> {
+    let batches = pieces.iter().flat_map(|piece| &piece.batches);
+    batches.filter_map(StoredBatch::log_range).map(|range| range.end - range.start)
+}
+
 /// Parts end at multiples of the span, so that those of all partitions expire together and free whole segments.
 fn can_extend(part: &RunPart, batch: &StoredBatch, cut: PartLimits) -> bool {
     let period = |time: Millis| time.0.div_euclid(cut.span.0);
@@ -140,17 +188,13 @@ fn cut_into_pieces(
     cut: PartLimits,
     segment_bytes: u32,
 ) -> Vec<Piece> {
-    let continued = |part: &RunPart| Piece {
-        part: *part,
-        start: part.adopted().map(|place| place.start),
-        batches: Vec::new(),
-    };
+    let continued = |part: &RunPart| Piece { part: *part, place: part.adopted(), batches: Vec::new() };
     let mut pieces = Vec::from_iter(previous.map(continued));
     for batch in batches {
         let open = pieces.pop_if(|piece| can_extend(&piece.part, batch, cut));
         let mut piece = open.unwrap_or_else(|| Piece {
             part: RunPart::starting_at(batch),
-            start: None,
+            place: None,
             batches: Vec::new(),
         });
         piece.push(batch, segment_bytes);
@@ -164,14 +208,13 @@ fn cut_into_pieces(
 impl Piece {
     fn push(&mut self, batch: &StoredBatch, segment_bytes: u32) {
         self.batches.push(*batch);
-        self.part.last_offset = batch.last_offset;
-        self.part.bytes += u64::from(size(batch));
-        self.part.max_timestamp = self.part.max_timestamp.max(batch.max_timestamp);
-        self.part.appended = self.part.appended.max(batch.appended);
+        append(&mut self.part, batch);
         if let Some(range) = batch.log_range() {
-            let start = *self.start.get_or_insert(LogPosition(range.start));
-            self.part =
-                self.part.adopted_at(AdoptedPlace { start, end: LogPosition(range.end), segment_bytes });
+            let end = LogPosition(range.end);
+            let first = AdoptedPlace { start: LogPosition(range.start), skipped: 0, end, segment_bytes };
+            let place = self.place.get_or_insert(first);
+            place.end = end;
+            self.part = self.part.adopted_at(*place);
         }
     }
 }
@@ -187,7 +230,7 @@ impl Adoption {
             bytes: parts.iter().map(|part| part.bytes).sum(),
             parts,
         });
-        self.batches.extend(pieces.into_iter().filter_map(|piece| Some((piece.start?, piece.batches))));
+        self.batches.extend(pieces.into_iter().filter_map(|piece| Some((piece.place?.start, piece.batches))));
     }
 
     fn log_ranges(&self) -> impl Iterator<Item = Range<u64>> {

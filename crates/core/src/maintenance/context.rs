@@ -31,6 +31,8 @@ pub(super) struct Context<'a> {
     pub(super) room_bytes: u64,
     /// Where the compaction pass under way continues. No new part may span this offset.
     pub(super) fence: Option<(TopicPartition, Offset)>,
+    /// The segment that is being evacuated. Its parts must not grow meanwhile, or the job's result would not fit.
+    pub(super) evacuated: Option<u64>,
     /// The runs that lanes further ahead in the queue are waiting for.
     pub(super) awaited: BTreeSet<u64>,
     /// The earliest time at which a lane wants to be asked again, even if no job ends.

@@ -2,9 +2,11 @@
 
 use super::budget::JobCost;
 use super::limits::Limits;
+use super::survivors::Survivor;
+use super::waste::{HolePolicy, Waste};
 use crate::compaction::{Compactable, PassState};
 use crate::partitions::{Install, MergeRange, TailRange};
-use ottla_types::record::{RunPart, StoredBatch};
+use ottla_types::record::{AbortedTransaction, RunPart, StoredBatch};
 use ottla_types::{LogPosition, Millis, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -73,8 +75,12 @@ pub enum Task {
     Tail(Vec<TailRange>),
     /// Write the index of a segment.
     Adopt(Adoption),
-    /// Punch holes where an adopted segment has dead batches.
+    /// Erase the dead batches of an adopted segment in place.
     Sweep(Sweep),
+    /// Copy the live batches of an adopted segment into runs.
+    Evacuate(Evacuation),
+    /// Rebuild the index of an adopted segment from its records.
+    RepairIndex(IndexRepair),
     /// Copy parts into new runs.
     Merge(Vec<MergeRange>),
     /// Make a whole compaction pass over each partition.
@@ -90,9 +96,16 @@ pub enum Task {
 }
 
 impl Task {
+    /// Whether it copies batches out of segments that it then leaves empty.
+    pub(super) fn empties_segments(&self) -> bool {
+        matches!(self, Task::Tail(_) | Task::Evacuate(_))
+    }
+
     /// The range of the log that the task depends on, if any.
     pub(super) fn log_range(&self, limits: &Limits) -> Option<Range<LogPosition>> {
-        let of_part = |part: &RunPart| part.adopted().map(|place| place.start.0..place.end.0);
+        let of_part = |part: &RunPart| {
+            part.adopted().map(|place| limits.segment(place.segments().start).start.0..place.end.0)
+        };
         match self {
             Task::Tail(ranges) => {
                 hull(ranges.iter().flat_map(|range| &range.batches).filter_map(StoredBatch::log_range))
@@ -102,6 +115,11 @@ impl Task {
                 hull(adoption.installs.iter().flat_map(|install| &install.parts).filter_map(of_part))
             }
             Task::Sweep(sweep) => Some(limits.segment(sweep.segment)),
+            // These two also read the indexes of the parts' other segments.
+            Task::Evacuate(evacuation) => {
+                hull(evacuation.survivors.iter().map(Survivor::part).filter_map(of_part))
+            }
+            Task::RepairIndex(repair) => hull(repair.parts.iter().map(|live| &live.part).filter_map(of_part)),
             Task::Compact(_)
             | Task::CollectKeys(_)
             | Task::Clean(_)
@@ -138,17 +156,48 @@ pub struct Sweep {
     pub live: BTreeSet<LogPosition>,
     /// No state from this position on refers to any other batch in it.
     pub position: LogPosition,
+    /// Which dead stretches become holes.
+    pub holes: HolePolicy,
+    /// If the waste is excessive, the sweep erases nothing, because an evacuation follows.
+    pub may_evacuate: bool,
+}
+
+/// The parts that have to leave a segment.
+#[derive(Debug)]
+pub struct Evacuation {
+    /// The segment's number.
+    pub segment: u64,
+    /// By class and partition.
+    pub survivors: Vec<Survivor>,
+}
+
+/// What the new index of a segment has to list.
+#[derive(Debug)]
+pub struct IndexRepair {
+    /// The segment's number.
+    pub segment: u64,
+    /// The live parts that span it.
+    pub parts: Vec<RepairedPart>,
+    /// No state from this position on refers to any other batch in it.
+    pub position: LogPosition,
+}
+
+/// A part whose batches are looked for in a segment.
+#[derive(Debug)]
+pub struct RepairedPart {
+    /// Its partition.
+    pub partition: TopicPartition,
+    /// The part.
+    pub part: RunPart,
+    /// Consumers need the markers of these, even if their records are gone.
+    pub aborted: Vec<AbortedTransaction>,
 }
 
 /// The result of [`Task::Sweep`].
 #[derive(Clone, Copy, Debug)]
 pub struct SweptSegment {
-    /// The segment's number.
-    pub segment: u64,
-    /// The bytes of its live batches.
-    pub live_bytes: u64,
-    /// Its length up to the end of its last batch, live or not.
-    pub used_bytes: u64,
+    /// What it has found.
+    pub waste: Waste,
     /// If the history keeps some dead batches: the position at which the first of them were released.
     pub kept_since: Option<LogPosition>,
 }
@@ -235,6 +284,8 @@ pub struct JobReport {
     pub dead: Vec<DeadRanges>,
     /// See [`Task::Sweep`]; none if the sweep has to wait, for example for a backup.
     pub swept: Option<SweptSegment>,
+    /// See [`Task::RepairIndex`]; false if the repair has to wait.
+    pub is_repaired: bool,
     /// See [`CompactionStep::state`]; none if the step could not be done.
     pub pass: Option<PassState>,
 }

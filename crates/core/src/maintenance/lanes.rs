@@ -2,8 +2,8 @@
 
 use super::compaction::CompactionLane;
 use super::context::{Context, PlannedJob};
+use super::conversion::ConversionLane;
 use super::erasure::ErasureLane;
-use super::evacuation::EvacuationLane;
 use super::flush::FlushLane;
 use super::holes::{plan_search, plan_survey};
 use super::job::{JobFailure, JobId, JobKind, JobReport};
@@ -23,7 +23,7 @@ pub(super) enum Lane {
     Holes,
     Reclaim,
     Unindexed,
-    Evacuation,
+    Conversion,
     Sweep,
     Merge,
     Compaction,
@@ -34,7 +34,7 @@ impl Lane {
     pub(super) fn kind(self) -> JobKind {
         match self {
             Lane::Flush => JobKind::Flush,
-            Lane::Survey | Lane::Holes | Lane::Reclaim | Lane::Unindexed | Lane::Evacuation | Lane::Sweep => {
+            Lane::Survey | Lane::Holes | Lane::Reclaim | Lane::Unindexed | Lane::Conversion | Lane::Sweep => {
                 JobKind::Reclaim
             }
             Lane::Merge => JobKind::Merge,
@@ -61,7 +61,7 @@ pub(super) struct Lanes {
     pub(super) flush: FlushLane,
     pub(super) reclaim: ReclaimLane,
     unindexed: UnindexedLane,
-    pub(super) evacuation: EvacuationLane,
+    pub(super) conversion: ConversionLane,
     pub(super) sweeps: SweepLane,
     pub(super) merge: MergeLane,
     pub(super) compaction: CompactionLane,
@@ -77,7 +77,7 @@ impl Lanes {
             flush: FlushLane::default(),
             reclaim: ReclaimLane::default(),
             unindexed: UnindexedLane::default(),
-            evacuation: EvacuationLane::default(),
+            conversion: ConversionLane::default(),
             sweeps: SweepLane::default(),
             merge: MergeLane::default(),
             compaction: CompactionLane::default(),
@@ -87,7 +87,7 @@ impl Lanes {
                 Lane::Holes,
                 Lane::Reclaim,
                 Lane::Unindexed,
-                Lane::Evacuation,
+                Lane::Conversion,
                 Lane::Sweep,
                 Lane::Merge,
                 Lane::Compaction,
@@ -118,14 +118,16 @@ impl Lanes {
                 Lane::Holes => plan_search(context, &mut self.reclaim.punchable),
                 Lane::Reclaim => self.reclaim.plan(context),
                 Lane::Unindexed => self.unindexed.plan(context),
-                Lane::Evacuation => self.evacuation.plan(context),
+                Lane::Conversion => self.conversion.plan(context),
                 Lane::Sweep => {
                     let pinned = self.pinned_log(running);
-                    self.sweeps.plan(context, &pinned, &mut self.evacuation)
+                    self.sweeps.plan(context, &pinned, running.values().any(|job| job.lane == Lane::Erasure))
                 }
                 Lane::Merge => self.merge.plan(context, id),
                 Lane::Compaction => self.compaction.plan(context, &mut self.flush),
                 Lane::Erasure if running.keys().any(|id| *id < self.erasure.first_job) => None,
+                // Of a trim and an evacuation of the same part, only the first to end would be installed.
+                Lane::Erasure if context.evacuated.is_some() => None,
                 Lane::Erasure => {
                     self.erasure.plan(context, &mut self.flush, &self.unindexed, &mut self.sweeps)
                 }
@@ -167,13 +169,8 @@ impl Lanes {
         let report = outcome.as_ref().ok();
         match lane {
             Lane::Flush => self.flush.finish_job(now, report),
-            Lane::Survey | Lane::Holes | Lane::Unindexed | Lane::Evacuation => {}
-            Lane::Sweep => {
-                if let Some(swept) = report.and_then(|report| report.swept.as_ref()) {
-                    self.evacuation.note_sweep(now, swept);
-                }
-                self.sweeps.finish_job(now, outcome.as_ref());
-            }
+            Lane::Survey | Lane::Holes | Lane::Unindexed | Lane::Conversion => {}
+            Lane::Sweep => self.sweeps.finish_job(now, outcome.as_ref()),
             Lane::Reclaim => self.reclaim.finish_job(now, report),
             Lane::Merge => self.merge.finish_job(now, id, report),
             Lane::Compaction => self.compaction.finish_job(outcome.ok()),

@@ -19,6 +19,8 @@ pub struct Storage {
     pub segment_bytes: u64,
     /// Runs are objects in a bucket. They take no disk space, and cannot have holes.
     pub has_bucket: bool,
+    /// Punching a hole into a segment gives its space back.
+    pub holes_free_space: bool,
 }
 
 /// The state of the log and the disk when the planner is polled.

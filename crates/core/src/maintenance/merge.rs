@@ -5,6 +5,7 @@ use super::context::{Context, PlannedJob};
 use super::copy::{RunCopy, Slice};
 use super::job::{JobId, JobReport};
 use super::limits::Limits;
+use super::run_table::is_crowded;
 use super::windows::{Generation, Window, WindowRules};
 use crate::partitions::{MergeRange, PartKey};
 use crate::shard::Shard;
@@ -99,8 +100,7 @@ impl MergeLane {
 }
 
 pub(super) fn rules(now: Millis, shard: &Shard, limits: &Limits) -> WindowRules {
-    let is_crowded = shard.partitions().bytes() > shard.catalog().settings().memory.state / 2;
-    WindowRules { now, unmerged_runs: limits.unmerged_runs, is_crowded }
+    WindowRules { now, unmerged_runs: limits.unmerged_runs, is_crowded: is_crowded(shard) }
 }
 
 impl Merge {

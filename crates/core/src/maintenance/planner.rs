@@ -44,7 +44,7 @@ impl Planner {
     pub fn new(now: Millis, shard: &Shard, storage: Storage, replayed: LogPosition) -> Planner {
         let limits = Limits::new(shard.catalog().settings(), storage);
         let classes = Classes::default();
-        let mut runs = RunTable::default();
+        let mut runs = RunTable::new(storage);
         for (run, live) in shard.partitions().runs() {
             // Levels are not stored. A run that is placed too low moves up without a copy, unless merging it pays.
             let level = u8::from(live.bytes > limits.tail.bytes.min(limits.job_bytes / 2));
@@ -85,7 +85,7 @@ impl Planner {
                     // The other batches of the new segment will be dead once they have been copied.
                     let end = place.segments().end;
                     self.lanes.sweeps.note_loss(end - 1..end);
-                    self.lanes.evacuation.is_settled = false;
+                    self.lanes.conversion.is_settled = false;
                     return;
                 }
                 return self.note_losses(
@@ -118,7 +118,7 @@ impl Planner {
                 }
             }
             LogRecord::Catalog(CatalogRecord::TopicConfigured(_) | CatalogRecord::BrokerConfigured(_)) => {
-                self.lanes.evacuation.is_settled = false;
+                self.lanes.conversion.is_settled = false;
             }
             _ => return,
         }
@@ -203,6 +203,7 @@ impl Planner {
             runs: &mut self.runs,
             room_bytes: if is_flush { half } else { half.saturating_sub(reserved) },
             fence: self.lanes.compaction.fence(),
+            evacuated: self.lanes.sweeps.evacuated(),
             awaited: BTreeSet::new(),
             next_poll: self.next_poll,
         };
@@ -240,7 +241,7 @@ impl Planner {
         let running = RunningJob {
             lane,
             runs,
-            copies_batches: matches!(task, Task::Tail(_)),
+            copies_batches: task.empties_segments(),
             log_range: task.log_range(&self.limits),
             reserved_bytes: if reserves { cost.bytes } else { 0 },
         };
@@ -248,7 +249,7 @@ impl Planner {
         let settings = shard.catalog().settings();
         let memory_bytes = if is_flush { settings.rewrite_buffer } else { self.limits.read_bytes };
         let log_memory_bytes = if is_flush { settings.memory.flush } else { memory_bytes };
-        let borrows_reserve = matches!(task, Task::Tail(_)) && cost.bytes <= conditions.reserve_bytes;
+        let borrows_reserve = task.empties_segments() && cost.bytes <= conditions.reserve_bytes;
         Job { id, kind: lane.kind(), cost, memory_bytes, log_memory_bytes, borrows_reserve, task }
     }
 
@@ -288,7 +289,7 @@ impl Planner {
         let generation = inherited.unwrap_or(Generation { level: 0, flushed: now, sequence });
         for &run in report.runs.keys() {
             self.runs.insert(shard, &self.classes, run, generation);
-            if job.copies_batches || job.lane == Lane::Evacuation {
+            if job.copies_batches || job.lane == Lane::Conversion {
                 self.runs.enqueue(shard, run, generation);
             }
         }
@@ -322,6 +323,12 @@ impl Planner {
     /// Call this before a poll at or after the [deadline](Planner::deadline).
     pub fn set_replay_bounds(&mut self, bounds: ReplayBounds) {
         self.lanes.sweeps.bounds = bounds;
+    }
+
+    /// A read has found the index of a segment damaged or missing.
+    pub fn note_damaged_index(&mut self, now: Millis, segment: u64) {
+        self.lanes.sweeps.note_damaged_index(segment);
+        self.next_poll = now;
     }
 
     /// The newest segment that cannot be swept until both snapshots are past it.
@@ -366,7 +373,10 @@ impl Planner {
                 queued + self.lanes.merge.remaining_bytes(shard)
             }
             JobKind::Compaction => self.lanes.compaction.remaining_bytes(),
-            JobKind::Reclaim => self.lanes.reclaim.remaining_bytes(shard),
+            JobKind::Reclaim => {
+                self.lanes.reclaim.remaining_bytes(shard)
+                    + self.lanes.sweeps.remaining_bytes(shard, &self.limits)
+            }
             JobKind::Erasure => self.lanes.erasure.remaining_bytes(shard),
         }
     }

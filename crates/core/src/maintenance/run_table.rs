@@ -2,6 +2,7 @@
 
 use super::classes::Classes;
 use super::job::{PartPlace, RunSize};
+use super::limits::Storage;
 use super::windows::{Generation, Windows};
 use crate::partitions::{RetentionClass, RunUse};
 use crate::shard::Shard;
@@ -12,6 +13,10 @@ use std::ops::Range;
 
 /// A run whose parts have this size on average is not merged. Readers and the index would gain little.
 const LARGE_PART_BYTES: u64 = 8 << 20;
+/// On a disk, parts of this size are already read at the device's full speed, and a merge would only save memory.
+const READABLE_PART_BYTES: u64 = 256 << 10;
+/// Up to this many parts, that memory is not worth moving their bytes across the device twice more.
+const AFFORDABLE_PARTS: u64 = 512 << 10;
 
 #[derive(Debug)]
 pub(super) struct RunState {
@@ -38,6 +43,7 @@ pub(super) struct Losses {
 
 #[derive(Debug, Default)]
 pub(super) struct RunTable {
+    has_bucket: bool,
     states: BTreeMap<u64, RunState>,
     pub(super) windows: Windows,
     pub(super) losses: BTreeMap<u64, Losses>,
@@ -49,6 +55,10 @@ pub(super) struct RunTable {
 }
 
 impl RunTable {
+    pub(super) fn new(storage: Storage) -> RunTable {
+        RunTable { has_bucket: storage.has_bucket, ..RunTable::default() }
+    }
+
     pub(super) fn len(&self) -> usize {
         self.states.len()
     }
@@ -90,7 +100,9 @@ impl RunTable {
         let Some((class, live)) = state.class.zip(shard.partitions().run(run)) else { return };
         self.windows.remove(class, state.generation, run);
         state.generation = generation;
-        if live.bytes / live.parts < LARGE_PART_BYTES {
+        let is_affordable =
+            !self.has_bucket && shard.partitions().run_parts() < AFFORDABLE_PARTS && !is_crowded(shard);
+        if live.bytes / live.parts < if is_affordable { READABLE_PART_BYTES } else { LARGE_PART_BYTES } {
             self.windows.insert(class, generation, run, live.bytes);
         }
     }
@@ -159,4 +171,9 @@ impl RunTable {
         runs.dedup();
         runs
     }
+}
+
+/// Whether the part index is short of memory.
+pub(super) fn is_crowded(shard: &Shard) -> bool {
+    shard.partitions().bytes() > shard.catalog().settings().memory.state / 2
 }

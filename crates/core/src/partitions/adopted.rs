@@ -15,7 +15,8 @@ struct Entry {
 
 #[derive(Debug, Default)]
 pub(super) struct AdoptedParts {
-    by_start: BTreeMap<LogPosition, Entry>,
+    /// By [`AdoptedPlace::start`] and [`AdoptedPlace::skipped`].
+    by_start: BTreeMap<(LogPosition, u16), Entry>,
     /// How many parts span each segment.
     segments: BTreeMap<u64, u32>,
     /// Known from the first part on.
@@ -24,35 +25,36 @@ pub(super) struct AdoptedParts {
 }
 
 impl AdoptedParts {
-    /// When a part grows, its longer version is added before the shorter one is removed.
+    /// When a part grows or loses its end, its new version is added before the old one is removed.
     pub(super) fn add(&mut self, partition: TopicPartition, part: &RunPart, place: AdoptedPlace) {
         self.segment_bytes = place.segment_bytes.into();
         self.bytes += part.bytes;
-        let mut added = place.segments();
+        let Range { start, end } = place.segments();
         let entry = Entry { partition, base_offset: part.base_offset, end: place.end };
-        if let Some(shorter) = self.by_start.insert(place.start, entry) {
-            added.start = AdoptedPlace { end: shorter.end, ..place }.segments().end;
-        }
-        for segment in added {
+        let old = self.by_start.insert((place.start, place.skipped), entry);
+        let old_end = old.map_or(start, |old| AdoptedPlace { end: old.end, ..place }.segments().end);
+        for segment in old_end..end {
             *self.segments.entry(segment).or_default() += 1;
         }
+        self.release(end..old_end.max(end));
     }
 
     pub(super) fn remove(&mut self, part: &RunPart, place: AdoptedPlace) {
         self.bytes -= part.bytes;
-        // If the part has grown, its longer version has taken over these segments.
-        if self.by_start.get(&place.start).is_none_or(|entry| entry.end != place.end) {
-            return;
+        let key = (place.start, place.skipped);
+        // Otherwise its new version has taken over these segments.
+        if self.by_start.get(&key).is_some_and(|entry| entry.end == place.end) {
+            self.by_start.remove(&key);
+            self.release(place.segments());
         }
-        self.by_start.remove(&place.start);
-        let mut unused = Vec::new();
-        for (segment, parts) in self.segments.range_mut(place.segments()) {
+    }
+
+    fn release(&mut self, segments: Range<u64>) {
+        let is_unused = |_: &u64, parts: &mut u32| {
             *parts -= 1;
-            unused.extend((*parts == 0).then_some(*segment));
-        }
-        for segment in unused {
-            self.segments.remove(&segment);
-        }
+            *parts == 0
+        };
+        self.segments.extract_if(segments, is_unused).for_each(drop);
     }
 
     /// Whether a part spans a segment that overlaps the log from `start` up to `end`.
@@ -86,10 +88,13 @@ impl Partitions {
     /// The adopted parts that span a segment, in the order of the log.
     pub fn parts_in_segment(&self, segment: u64) -> impl Iterator<Item = (TopicPartition, &RunPart)> {
         let start_of = |segment: u64| LogPosition(segment.saturating_mul(self.adopted.segment_bytes));
-        let starts = start_of(segment.saturating_sub(AdoptedPlace::MAX_SEGMENTS))..start_of(segment + 1);
-        let reached = start_of(segment);
-        let entries = self.adopted.by_start.range(starts).filter(move |(_, entry)| entry.end > reached);
-        entries.filter_map(|(start, entry)| {
+        let starts =
+            (start_of(segment.saturating_sub(AdoptedPlace::MAX_SEGMENTS)), 0)..(start_of(segment + 1), 0);
+        let entries = self.adopted.by_start.range(starts).filter(move |((start, skipped), entry)| {
+            *start < start_of((segment + 1).saturating_sub((*skipped).into()))
+                && entry.end > start_of(segment)
+        });
+        entries.filter_map(|((start, _), entry)| {
             let part = self.stored(entry.partition).and_then(|one| one.parts_from(entry.base_offset).first());
             debug_check_eq!(part.and_then(RunPart::adopted).map(|place| place.start), Some(*start));
             Some((entry.partition, part?))

@@ -165,14 +165,8 @@ impl Partition {
 
     /// Applies a batch without validating it (T-58).
     pub(crate) fn apply_batch(&mut self, appended: &BatchAppended, place: BatchPlace) -> StoredBatch {
-        let last_offset = appended.base_offset.plus(i64::from(appended.summary.last_offset_delta));
-        let stored = StoredBatch {
-            base_offset: appended.base_offset,
-            last_offset,
-            max_timestamp: appended.summary.max_timestamp,
-            appended: if appended.summary.max_timestamp < Millis(0) { appended.at } else { Millis::NONE },
-            place,
-        };
+        let stored = StoredBatch::of(appended, place);
+        let last_offset = stored.last_offset;
         self.index.push(&stored);
         self.next_offset = last_offset.plus(1);
         self.last_append = LastAppend { at: appended.at, max_timestamp: appended.summary.max_timestamp };
@@ -184,13 +178,7 @@ impl Partition {
 
     /// Applies a transaction marker (T-128).
     pub(crate) fn apply_marker(&mut self, marker: &Marker, offset: Offset) {
-        self.index.push(&StoredBatch {
-            base_offset: offset,
-            last_offset: offset,
-            max_timestamp: marker.at,
-            appended: Millis::NONE,
-            place: BatchPlace::Marker(*marker),
-        });
+        self.index.push(&StoredBatch::marker(*marker, offset));
         self.next_offset = offset.plus(1);
         let Some(first_offset) = self.producers.mark(marker) else { return };
         self.open.end(first_offset, marker.producer_id, offset);

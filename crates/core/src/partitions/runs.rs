@@ -47,11 +47,14 @@ struct Run {
 #[derive(Debug, Default)]
 pub(super) struct Runs {
     used: BTreeMap<u64, Run>,
+    /// The live parts of all of them.
+    parts: u64,
 }
 
 impl Runs {
     pub(super) fn add(&mut self, partition: TopicPartition, part: &RunPart) {
         let run = self.used.entry(part.run).or_default();
+        self.parts += 1;
         run.live.parts += 1;
         run.live.bytes += part.bytes;
         run.newest = run.newest.max(part.max_timestamp).max(part.appended);
@@ -70,6 +73,7 @@ impl Runs {
     pub(super) fn remove(&mut self, part: &RunPart) {
         debug_check!(self.used.contains_key(&part.run), "a part of run {} is released twice", part.run);
         let Some(run) = self.used.get_mut(&part.run) else { return };
+        self.parts -= 1;
         run.live.parts -= 1;
         run.live.bytes -= part.bytes;
         if run.live.parts == 0 {
@@ -92,6 +96,11 @@ impl Runs {
 }
 
 impl Partitions {
+    /// The number of parts in runs.
+    pub(crate) fn run_parts(&self) -> u64 {
+        self.runs.parts
+    }
+
     /// Drops the keys of a run's released parts once they are a third of all, so that memory follows the live parts.
     pub(super) fn prune_keys(&mut self, number: u64) {
         let is_wasteful = |run: &&mut Run| run.keys.len() as u64 > run.live.parts * 3 / 2 + 4;

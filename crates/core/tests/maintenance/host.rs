@@ -23,8 +23,10 @@ pub(crate) const MIB: u64 = 1 << 20;
 pub(crate) const MINUTE: i64 = 60_000;
 pub(crate) const HOUR: i64 = 60 * MINUTE;
 pub(crate) const DAY: i64 = 24 * HOUR;
-pub(crate) const DISK: Storage = Storage { segment_bytes: 128 * MIB, has_bucket: false };
-pub(crate) const BUCKET: Storage = Storage { segment_bytes: 32 * MIB, has_bucket: true };
+pub(crate) const DISK: Storage =
+    Storage { segment_bytes: 128 * MIB, has_bucket: false, holes_free_space: true };
+pub(crate) const BUCKET: Storage =
+    Storage { segment_bytes: 32 * MIB, has_bucket: true, holes_free_space: false };
 /// A job copies 200 MB/s, and has 16 requests of 30 ms in flight.
 const JOB_BYTES_PER_MS: u64 = 200_000;
 const REQUEST_MS: u64 = 2;
@@ -47,7 +49,7 @@ pub(crate) struct Host {
     pub(crate) hanging: Vec<JobKind>,
     /// Jobs of these kinds fail.
     pub(crate) failing: Vec<JobKind>,
-    /// The sweeps of this segment fail.
+    /// The sweeps of this segment fail until its index has been repaired.
     pub(crate) damaged_index: Option<u64>,
     /// New batches go to data objects instead of the log, which is the default with a bucket.
     pub(crate) uses_objects: bool,
@@ -313,8 +315,12 @@ impl Host {
         } else if let Task::Sweep(sweep) = &job.task
             && self.damaged_index == Some(sweep.segment)
         {
-            Err(JobFailure { damaged_at: Some(LogPosition(sweep.segment * self.storage.segment_bytes)) })
+            self.planner.note_damaged_index(self.now, sweep.segment);
+            Err(JobFailure::default())
         } else {
+            if let Task::RepairIndex(repair) = &job.task {
+                self.damaged_index.take_if(|segment| *segment == repair.segment);
+            }
             *self.read.entry(job.kind).or_default() += read_bytes(&job, self.storage);
             let mut output = self.store.execute(job.task);
             *self.written.entry(job.kind).or_default() += output.written_bytes();

@@ -170,7 +170,7 @@ impl Case {
         let expected = self.retained_bytes * self.retained_share(self.days) / self.retained_share(DAYS);
         assert!((expected..expected * 5 / 4).contains(&retained), "{retained} bytes retained");
         assert!(stored < retained * 5 / 4, "{stored} bytes stored");
-        assert!(written <= 4.0 && (merge > 0.0 || adopted().count() > 0) && compaction > 0.0);
+        assert!(written <= 4.0 && (merge > 0.0 || !self.storage.has_bucket) && compaction > 0.0);
         assert!(flush_read < 1.02, "flushes read {flush_read} bytes per byte");
         assert!(job.bytes <= GIB && job.parts <= MAX_JOB_PARTS && job.requests <= MAX_JOB_REQUESTS);
         assert!(highest_fill < 1000, "producers would have waited");
@@ -203,11 +203,14 @@ fn snapshot_bytes(host: &Host) -> usize {
 
 #[test]
 fn a_small_month_stays_within_all_limits() {
-    for (storage, adopts) in [(DISK, true), (DISK, false), (BUCKET, true)] {
-        Case {
+    // The disk copies the mixed topics, and adopts the others.
+    for (storage, topics, limit) in
+        [(DISK, MOSTLY_ONE_RETENTION, 2.0), (DISK, MIXED, 4.0), (BUCKET, MIXED, 7.0)]
+    {
+        let cost = Case {
             storage,
-            topics: MIXED,
-            adopts,
+            topics,
+            adopts: true,
             retained_bytes: 16 * GIB,
             days: DAYS,
             partitions: 100,
@@ -215,6 +218,7 @@ fn a_small_month_stays_within_all_limits() {
             erasure_interval: DAY / 2,
         }
         .check();
+        assert!(cost.device_bytes < limit);
     }
 }
 

@@ -20,6 +20,8 @@ pub(crate) fn read_bytes(job: &Job, storage: Storage) -> u64 {
             let batches: i64 = adopted.map(|part| part.last_offset.0 - part.base_offset.0 + 1).sum();
             return job.cost.bytes + 4096 * batches as u64;
         }
+        // The model of the segment counts this.
+        Task::Evacuate(_) => return 0,
         _ => return job.cost.bytes,
     };
     let log_bytes: u64 = ranges.iter().map(TailRange::log_bytes).sum();

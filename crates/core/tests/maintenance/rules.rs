@@ -117,12 +117,26 @@ fn no_byte_is_merged_more_than_twice() {
 }
 
 #[test]
+fn a_disk_merges_parts_that_it_reads_at_full_speed_only_if_memory_is_short() {
+    let merges = |storage, bytes, memory_limit: u64| {
+        let mut host = Host::new(storage, &[("ottla.memory.limit.bytes", &memory_limit.to_string())]);
+        host.create(1, 1000, &[FOREVER]);
+        flushes(&mut host, 128, bytes);
+        host.pass(HOUR);
+        host.written(Merge) > 0
+    };
+    assert!(!merges(DISK, MIB / 2, 4096 * MIB));
+    assert!(merges(DISK, MIB / 8, 4096 * MIB) && merges(BUCKET, MIB / 2, 4096 * MIB));
+    assert!(merges(DISK, MIB / 2, 128 * MIB));
+}
+
+#[test]
 fn a_second_merge_must_leave_at_most_an_eighth_of_the_parts() {
     let merges = |segment_ms| {
         let mut host = Host::new(DISK, &[("ottla.runs.max", "8")]);
-        host.create(1, 10, &[FOREVER, ("segment.ms", segment_ms)]);
+        host.create(1, 20, &[FOREVER, ("segment.ms", segment_ms)]);
         for _ in 0..128 {
-            flushes(&mut host, 1, 250_000);
+            flushes(&mut host, 1, 125_000);
             host.pass(MINUTE);
         }
         host.written(Merge) / host.produced_bytes
@@ -292,7 +306,7 @@ fn expired_records_leave_a_bucket_after_their_grace_period() {
 fn an_erasure_pass_covers_what_a_running_job_copies() {
     let mut host = Host::new(DISK, &[]);
     host.create(1, 10, &[]);
-    flushes(&mut host, 32, MIB);
+    flushes(&mut host, 32, MIB / 8);
     assert!(host.jobs.values().any(|job| job.kind == Merge));
     host.purge(at(1, 0), 30);
     host.erase();

@@ -52,6 +52,20 @@ impl Store {
                 output.installs = adoption.installs;
             }
             Task::Sweep(sweep) => output.report.swept = Some(self.segments.sweep(&sweep)),
+            Task::Evacuate(evacuation) => {
+                for survivor in &evacuation.survivors {
+                    let list = |segment, place| Ok::<_, ()>(self.segments.list(segment, place));
+                    let split = survivor.split(evacuation.segment, list).unwrap();
+                    let written = split.copied.as_ref().map(|range| {
+                        let parts = joined(range.batches.iter().map(as_part), range.cut);
+                        self.write(range.class, Install { parts, ..range.install() }, &mut output);
+                        output.installs.pop().unwrap().parts
+                    });
+                    output.installs.push(split.install(written.unwrap_or_default()));
+                }
+                self.segments.evacuate(evacuation.segment);
+            }
+            Task::RepairIndex(_) => output.report.is_repaired = true,
             Task::Merge(ranges) => {
                 for range in ranges {
                     if self.can_read(&range.parts, &mut output) {

@@ -229,10 +229,31 @@ fn write_runs(storage: &Storage, program: &Program, player: &mut Player) {
             let _server = storage.serve(program, &["ottla.erase.delay.ms=0"]);
             wait_for("a sweep", has_holes);
         }
+        write_split_part(storage, program, player);
     }
     let server = storage.serve(program, &[SHORT_TAIL]);
     player.play("bulk", &mut Session::log_in(&server), None);
     wait_for("the rewrite", || server.metric("ottla_tail_batches").is_some_and(|batches| batches <= 8.0));
+}
+
+/// Leaves a part that has lost its first segment, and an index that was rebuilt.
+fn write_split_part(storage: &Storage, program: &Program, player: &mut Player) {
+    let settings = ["ottla.tail.max.bytes=12582912", "ottla.erase.delay.ms=0"];
+    let server = storage.serve(program, &settings);
+    let reclaimed = || server.metric(r#"ottla_maintenance_written_bytes_total{kind="reclaim"}"#);
+    let mut session = Session::log_in(&server);
+    let before = server.metric("ottla_adopted_bytes").unwrap();
+    player.play("split", &mut session, None);
+    wait_for("the adoption", || server.metric("ottla_adopted_bytes") > Some(before + 8e6));
+    player.play("evacuate", &mut session, None);
+    wait_for("an evacuation", || reclaimed() > Some(0.0));
+    wait_for("its end", || server.metric(r#"ottla_maintenance_running_jobs{kind="reclaim"}"#) == Some(0.0));
+    drop(server);
+    let indexes = storage.files().into_iter().map(|(name, _)| name).filter(|name| name.starts_with("index-"));
+    let index = Path::new(storage.path()).join(indexes.max().unwrap());
+    std::fs::remove_file(&index).unwrap();
+    let _server = storage.serve(program, &[]);
+    wait_for("the new index", || index.exists());
 }
 
 /// On a bucket, a replica takes the records and writes them to data objects.

@@ -1,9 +1,12 @@
-//! Sweeps an adopted segment: finds its dead batches in the index, and punches them out.
+//! Sweeps an adopted segment: finds its dead batches in the index, and erases them in place. Long stretches are punched
+//! out. Short ones are overwritten with zeros, because their holes would fragment the volume.
+//! The list calls both holes.
 //!
 //! The list of holes only saves work and remembers since when the history has kept something. What is dead always
 //! follows from the index and the live parts, so a lost or wrong list cannot harm a live batch.
 
 use super::{AdoptedSegments, medium_error};
+use crate::medium::write_zeros;
 use crate::names::{Companion, holes_name, segment_name};
 use crate::runs::RunError;
 use ottla_disk_format::segment_index::{Hole, HoleList};
@@ -12,17 +15,23 @@ use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 
-/// A hole leaves a dirty block at each end. If one sync wrote those of a whole segment, the log would queue behind
-/// thousands of scattered writes, however slowly the holes were punched.
+/// Each hole leaves dirty blocks. If one sync wrote those of a whole segment, the log would queue behind
+/// thousands of scattered writes, however slowly the holes were made.
 const HOLES_PER_SYNC: usize = 16;
 
-/// What a sweep has found.
+/// The batches of a segment that belong to no live part.
+#[derive(Debug)]
+pub struct DeadStretches {
+    pub(crate) segment: u64,
+    /// Their positions, in order. Neighbours form one range.
+    pub ranges: Vec<Range<u64>>,
+    /// The bytes of the other batches.
+    pub live_bytes: u64,
+}
+
+/// What a sweep has left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SweepOutcome {
-    /// The bytes of the live batches.
-    pub live_bytes: u64,
-    /// The length of the segment up to the end of its last batch, live or not.
-    pub used_bytes: u64,
     /// If the history keeps some dead batches: the position at which the first of them were released.
     pub kept_since: Option<LogPosition>,
 }
@@ -43,26 +52,39 @@ impl AdoptedSegments<'_> {
         Ok(self.id(segment).decode_holes(&bytes))
     }
 
-    /// Releases everything but the `live` parts at `position`, and punches what was released up to `history_start`.
-    /// Returns none if a backup is running, or if `proceed`, which is called before each hole, returns false.
-    pub(crate) fn sweep(
+    /// Compares a segment's index with the starts of the `live` parts.
+    pub fn dead_stretches(
         &self,
         segment: u64,
         live: &BTreeSet<LogPosition>,
+    ) -> Result<DeadStretches, RunError> {
+        let entries = self.entries(segment)?.into_iter();
+        let batches = entries.filter_map(|(part, batch)| Some((batch.log_range()?, live.contains(&part))));
+        let mut batches: Vec<_> = batches.filter(|(range, _)| !range.is_empty()).collect();
+        batches.sort_unstable_by_key(|(range, _)| range.start);
+        let stretches = batches.split(|(_, is_live)| *is_live);
+        let ranges = stretches.filter_map(|dead| Some(dead.first()?.0.start..dead.last()?.0.end)).collect();
+        let live = batches.iter().filter(|(_, is_live)| *is_live);
+        Ok(DeadStretches {
+            segment,
+            ranges,
+            live_bytes: live.map(|(range, _)| range.end - range.start).sum(),
+        })
+    }
+
+    /// Releases the dead stretches at `position`, and erases what was released up to `history_start`.
+    /// Returns none if a backup is running, or if `proceed`, which is called before each hole, returns false.
+    pub(crate) fn sweep(
+        &self,
+        dead: &DeadStretches,
+        min_punched_bytes: u64,
         position: LogPosition,
         history_start: LogPosition,
         proceed: &mut dyn FnMut() -> bool,
     ) -> Result<Option<SweepOutcome>, RunError> {
-        let entries = self.entries(segment)?.into_iter();
-        let mut batches: Vec<_> =
-            entries.filter_map(|(part, batch)| Some((batch.log_range()?, live.contains(&part)))).collect();
-        batches.sort_unstable_by_key(|(range, _)| range.start);
-        let stretches = batches.split(|(_, is_live)| *is_live);
-        let dead: Vec<_> =
-            stretches.filter_map(|dead| Some(dead.first()?.0.start..dead.last()?.0.end)).collect();
-
+        let segment = dead.segment;
         let before = self.holes(segment).map_err(medium_error(holes_name(segment)))?;
-        let (holes, due) = plan_holes(&dead, before.holes.clone(), position, history_start);
+        let (holes, due) = plan_holes(&dead.ranges, before.holes.clone(), position, history_start);
         let after = HoleList { is_punched: before.is_punched || !due.is_empty(), holes };
         if after != before {
             let Some(_permit) = self.files.medium.permit_freeing() else { return Ok(None) };
@@ -71,21 +93,13 @@ impl AdoptedSegments<'_> {
             if !due.is_empty() && before.holes.iter().all(|hole| hole.released.is_some()) {
                 self.announce_holes(segment).map_err(medium_error(holes_name(segment)))?;
             }
-            if !self.punch(segment, &due, proceed).map_err(medium_error(segment_name(segment)))? {
+            let erased = self.erase(segment, &due, min_punched_bytes, proceed);
+            if !erased.map_err(medium_error(segment_name(segment)))? {
                 return Ok(None);
             }
             self.write_holes(segment, &after).map_err(medium_error(holes_name(segment)))?;
         }
-        let start = self.files.identity.geometry.start_of(segment);
-        Ok(Some(SweepOutcome {
-            live_bytes: batches
-                .iter()
-                .filter(|(_, is_live)| *is_live)
-                .map(|(range, _)| range.end - range.start)
-                .sum(),
-            used_bytes: batches.last().map_or(0, |(range, _)| range.end.saturating_sub(start)),
-            kept_since: after.holes.iter().filter_map(|hole| hole.released).min(),
-        }))
+        Ok(Some(SweepOutcome { kept_since: after.holes.iter().filter_map(|hole| hole.released).min() }))
     }
 
     fn write_holes(&self, segment: u64, list: &HoleList) -> io::Result<()> {
@@ -105,10 +119,11 @@ impl AdoptedSegments<'_> {
         self.files.medium.sync_names()
     }
 
-    fn punch(
+    fn erase(
         &self,
         segment: u64,
         ranges: &[Range<u64>],
+        min_punched_bytes: u64,
         proceed: &mut dyn FnMut() -> bool,
     ) -> io::Result<bool> {
         let file = self.files.private_handle(segment)?;
@@ -116,7 +131,11 @@ impl AdoptedSegments<'_> {
             if !proceed() {
                 return Ok(false);
             }
-            file.punch(self.files.identity.geometry.offset_of(range.start), range.end - range.start)?;
+            let offset = self.files.identity.geometry.offset_of(range.start);
+            match range.end - range.start {
+                len if len >= min_punched_bytes => file.punch(offset, len)?,
+                len => write_zeros(&*file, offset, len)?,
+            }
             if count % HOLES_PER_SYNC == 0 {
                 file.sync()?;
             }

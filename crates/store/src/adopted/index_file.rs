@@ -1,6 +1,6 @@
 //! Reads the index of one segment, page by page.
 
-use crate::medium::MediumFile;
+use crate::medium::{MediumFile, is_shortage};
 use crate::names::index_name;
 use crate::runs::RunError;
 use crate::segments::SegmentFiles;
@@ -14,13 +14,34 @@ use std::sync::Arc;
 /// No head or page is this large, so a damaged length cannot exhaust the memory.
 const MAX_READ_BYTES: u64 = 16 << 20;
 
-pub(super) struct IndexFile {
+struct IndexFile {
     id: SegmentId,
     file: Arc<dyn MediumFile>,
 }
 
+/// Passes the entries of an index to `visit`, from an offset of a part on, until it returns false. If the index cannot
+/// be read, it is noted for a rebuild.
+pub(super) fn visit(
+    files: &SegmentFiles,
+    id: SegmentId,
+    part: LogPosition,
+    from: Offset,
+    visit: &mut dyn FnMut(IndexEntry) -> bool,
+) -> Result<(), RunError> {
+    let outcome = IndexFile::open(files, id).and_then(|index| index.visit(part, from, visit));
+    let is_damaged = match &outcome {
+        Err(RunError::Damaged { .. }) => true,
+        Err(RunError::Medium { source, .. }) => !is_shortage(source),
+        _ => false,
+    };
+    if is_damaged {
+        files.damaged_indexes.lock().insert(id.segment);
+    }
+    outcome
+}
+
 impl IndexFile {
-    pub(super) fn open(files: &SegmentFiles, id: SegmentId) -> Result<IndexFile, RunError> {
+    fn open(files: &SegmentFiles, id: SegmentId) -> Result<IndexFile, RunError> {
         let name = index_name(id.segment);
         match files.medium.open(&name) {
             Ok(file) => Ok(IndexFile { id, file }),
@@ -32,8 +53,7 @@ impl IndexFile {
         }
     }
 
-    /// Passes the entries from an offset of a part on to `visit`, until it returns false.
-    pub(super) fn visit(
+    fn visit(
         &self,
         part: LogPosition,
         from: Offset,

@@ -11,6 +11,7 @@ use crate::medium::Medium;
 use crate::names::{holes_name, index_name, run_name, segment_name};
 use crate::recovery::{continue_copy, write_identity};
 use crate::restore::BlobCopy;
+use crate::runs::RunError;
 use crate::segments::SegmentFiles;
 use ottla_disk_format::{BLOCK, GROUP_HEADER, Group, GroupHeader, Identity, SegmentHeader, seal_group};
 use ottla_types::LogPosition;
@@ -84,7 +85,11 @@ impl HistoryReader {
         let progress = &mut |bytes| _ = self.progress.fetch_add(bytes, Relaxed);
         let mut copier = Copier { source: &files.medium, target, progress };
         copier.copy(&segment_name(number), u64::MAX)?;
-        copier.copy(&index_name(number), u64::MAX)?;
+        // A rebuilt index may lack parts of the past state. The broker that starts on the copy builds its own.
+        if matches!(AdoptedSegments::new(files).is_rebuilt(number), Ok(false) | Err(RunError::Medium { .. }))
+        {
+            copier.copy(&index_name(number), u64::MAX)?;
+        }
         // The list also has later releases, which do not hold for the copy. An empty file only admits that there are
         // holes.
         let name = holes_name(number);

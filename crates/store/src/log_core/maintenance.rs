@@ -1,7 +1,7 @@
 //! The background work of the log: frees storage whose release is durable, then runs the background work of the store.
 
-use super::freeing_pace::{FREEING_STEP, freeing_steps};
 use super::{LogCore, State};
+use crate::disk_budget::FREEING_COST_BYTES;
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::group_store::{MaintenanceStep, Reservation};
@@ -9,10 +9,11 @@ use crate::medium::{RemovedFile, is_shortage};
 use crate::names::run_name;
 use crate::space_reserve::{ReserveLoan, Reserves, SpaceReserve};
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How long to wait before asking again for space, or for permission to free.
 const RETRY: Duration = Duration::from_millis(200);
@@ -23,6 +24,8 @@ const SPACE_CHECK: Duration = Duration::from_secs(1);
 const PREPARE_INTERVAL: Duration = Duration::from_millis(10);
 /// With less free space than this, getting it back matters more than the latency of producers.
 const MIN_SPACE_FOR_PAUSES: u64 = 4 << 30;
+/// The most bytes that one step frees. A sync that is queued behind a step waits for all of it.
+const FREEING_STEP: u64 = 8 << 20;
 
 /// The outcome of a step of background work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,17 +182,17 @@ impl LogCore {
                 Some(archive) => archive.epoch.free_segment(*number),
                 None => {
                     self.prepare_between_frees()?;
-                    self.shrink(self.paced(|| self.store.free(*number))?)?;
+                    self.shrink(self.store.free(*number)?)?;
                 }
             },
             FreeTarget::Run(number) => {
-                let removed = self.paced(|| self.free_aside(|| self.runs.retire(*number)))?;
+                let removed = self.free_aside(|| self.runs.retire(*number))?;
                 self.shrink(removed.map_err(explain(*number))?)?;
             }
             FreeTarget::RunRange(number, range) => {
                 let Some(file) = self.runs.open_to_punch(*number, range) else { return Ok(()) };
                 for step in freeing_steps(range) {
-                    match self.paced(|| self.free_aside(|| file.free_range(step.clone())))? {
+                    match self.free_aside(|| file.free_range(step.clone()))? {
                         Err(error) if !is_shortage(&error) => return Err(explain(*number)(error)),
                         // On a full disk, the range is freed with its run.
                         _ => {}
@@ -217,33 +220,18 @@ impl LogCore {
     /// Frees the space of removed files, step by step.
     pub(super) fn shrink(&self, files: impl IntoIterator<Item = RemovedFile>) -> Result<(), LogFailure> {
         for file in files {
-            while self.paced(|| self.free_aside(|| file.shrink(FREEING_STEP)))? {}
+            while self.free_aside(|| file.shrink(FREEING_STEP))? {}
         }
         Ok(())
     }
 
-    /// Does one step of freeing, and pauses after it if the log was slow meanwhile.
-    fn paced<T>(&self, step: impl FnOnce() -> Result<T, LogFailure>) -> Result<T, LogFailure> {
-        if !self.frees_slowly() || self.store.is_memory() {
-            return step();
-        }
-        let begun = Instant::now();
-        let outcome = step()?;
-        if !self.store.disk_budget().is_some_and(|budget| budget.was_log_slow_since(begun)) {
-            return Ok(outcome);
-        }
-        let resumes = self.freeing_pace.lock().resume_time(begun, Instant::now());
-        while Instant::now() < resumes && self.may_pause_freeing() {
-            if !self.prepare_between_frees()? {
-                std::thread::sleep(PREPARE_INTERVAL);
-            }
-        }
-        Ok(outcome)
-    }
-
-    fn may_pause_freeing(&self) -> bool {
+    /// A file system that discards freed blocks keeps the device busy, so freeing spends from the budget too.
+    fn await_turn_to_free(&self) {
         let is_stopping = self.lock().stop;
-        !is_stopping && self.store.free_space().is_ok_and(|bytes| bytes >= MIN_SPACE_FOR_PAUSES)
+        let has_room = self.store.free_space().is_ok_and(|bytes| bytes >= MIN_SPACE_FOR_PAUSES);
+        if let Some(budget) = self.disk_budget().filter(|_| has_room && !is_stopping) {
+            budget.spend(FREEING_COST_BYTES);
+        }
     }
 
     /// Whether freeing takes time during which the writer continues.
@@ -270,7 +258,10 @@ impl LogCore {
         std::thread::scope(|scope| {
             let (sender, outcome) = mpsc::channel();
             let thread = std::thread::Builder::new().name("ottla-free".to_owned());
-            let _ = thread.spawn_scoped(scope, move || sender.send(free()));
+            let _ = thread.spawn_scoped(scope, move || {
+                self.await_turn_to_free();
+                sender.send(free())
+            });
             loop {
                 let pause = if self.prepare_between_frees()? { Duration::ZERO } else { PREPARE_INTERVAL };
                 match outcome.recv_timeout(pause) {
@@ -281,5 +272,26 @@ impl LogCore {
                 }
             }
         })
+    }
+}
+
+/// Splits a range at the multiples of [`FREEING_STEP`]. A block would not be freed if two steps shared it.
+fn freeing_steps(range: &Range<u64>) -> impl Iterator<Item = Range<u64>> {
+    let indexes = range.start / FREEING_STEP..range.end.div_ceil(FREEING_STEP);
+    indexes.map(|index| range.start.max(index * FREEING_STEP)..range.end.min((index + 1) * FREEING_STEP))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steps_cover_a_range_and_meet_at_block_boundaries() {
+        const STEP: u64 = FREEING_STEP;
+        let steps =
+            |range: Range<u64>| Vec::from_iter(freeing_steps(&range).map(|step| (step.start, step.end)));
+        assert_eq!(steps(5..9), [(5, 9)]);
+        assert_eq!(steps(STEP..2 * STEP), [(STEP, 2 * STEP)]);
+        assert_eq!(steps(5..2 * STEP + 1), [(5, STEP), (STEP, 2 * STEP), (2 * STEP, 2 * STEP + 1)]);
     }
 }

@@ -2,15 +2,16 @@
 //! time.
 
 use super::sync_verdict::SyncVerdict;
-use super::{FreeingPermit, Medium, MediumFile, RemovedFile, is_shortage};
+use super::{FreeingPermit, Medium, MediumFile, RemovedFile, is_shortage, write_zeros};
 use crate::error::OpenError;
 use crate::names::{BACKUP_MARK, IDENTITY};
 use ottla_disk_format::BLOCK;
+use ottla_sync::Mutex;
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 const LOCK: &str = "lock";
 /// The log holds records and the keys of users, so new folders and files are for their owner only.
@@ -34,6 +35,8 @@ pub struct DiskMedium {
     lock: Arc<HeldLock>,
     /// The folder of a broker. While it is open, no other folder gets its inode.
     handle: Option<File>,
+    /// The lock on the identity, while any thread frees storage. A second descriptor would be refused like a stranger.
+    freeing: Mutex<Weak<HeldLock>>,
 }
 
 /// A locked file, which is unlocked when this is dropped.
@@ -81,6 +84,7 @@ impl DiskMedium {
             read_only: false,
             lock: Arc::new(HeldLock(lock)),
             handle: File::open(folder).ok(),
+            freeing: Mutex::default(),
         })
     }
 
@@ -101,6 +105,7 @@ impl DiskMedium {
             read_only: true,
             lock: Arc::new(HeldLock(lock)),
             handle: None,
+            freeing: Mutex::default(),
         })
     }
 
@@ -120,6 +125,7 @@ impl DiskMedium {
             read_only: true,
             lock,
             handle: None,
+            freeing: Mutex::default(),
         })
     }
 
@@ -317,12 +323,26 @@ impl Medium for DiskMedium {
     }
 
     fn permit_freeing(&self) -> Option<FreeingPermit> {
+        let mut freeing = self.freeing.lock();
+        if let Some(lock) = freeing.upgrade() {
+            return Some(Box::new(lock));
+        }
         match OpenOptions::new().write(true).open(self.folder.join(IDENTITY)) {
             Ok(file) if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) => None,
+            Ok(file) => {
+                let lock = Arc::new(HeldLock(file));
+                *freeing = Arc::downgrade(&lock);
+                Some(Box::new(lock))
+            }
             Err(error) if is_shortage(&error) => None,
             // Other errors must not fill the disk. A backup that misses a file fails its verification.
-            locked => Some(Box::new(locked.map(HeldLock))),
+            Err(_) => Some(Box::new(())),
         }
+    }
+
+    fn holes_free_space(&self) -> bool {
+        // The lock file ends long before this offset, so the probe changes nothing.
+        !self.copies_on_write() && punch(&self.lock.0, 1 << 20, BLOCK).unwrap_or(true)
     }
 
     fn free_space(&self) -> io::Result<u64> {
@@ -478,7 +498,11 @@ impl MediumFile for DiskFile {
     }
 
     fn punch(&self, offset: u64, len: u64) -> io::Result<()> {
-        punch(&self.plain, offset, len)
+        if len == 0 || punch(&self.plain, offset, len)? {
+            return Ok(());
+        }
+        // Where a file cannot have holes, the bytes are at least erased.
+        write_zeros(self, offset, len.min(self.size()?.saturating_sub(offset)))
     }
 }
 
@@ -506,39 +530,21 @@ fn allocate(file: &File, len: u64) -> io::Result<()> {
     }
 }
 
+/// Returns false if the file system has no holes.
 #[cfg(target_os = "linux")]
-fn punch(file: &File, offset: u64, len: u64) -> io::Result<()> {
+fn punch(file: &File, offset: u64, len: u64) -> io::Result<bool> {
     use rustix::fs::FallocateFlags;
     use rustix::io::Errno;
-    if len == 0 {
-        return Ok(());
-    }
     match rustix::fs::fallocate(file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, offset, len) {
-        Err(Errno::OPNOTSUPP | Errno::NOSYS) => write_zeros(file, offset, len),
-        other => Ok(other?),
+        Ok(()) => Ok(true),
+        Err(Errno::OPNOTSUPP | Errno::NOSYS) => Ok(false),
+        Err(error) => Err(error.into()),
     }
 }
 
 #[cfg(not(target_os = "linux"))]
-fn punch(file: &File, offset: u64, len: u64) -> io::Result<()> {
-    write_zeros(file, offset, len)
-}
-
-/// Where a file cannot have holes, the bytes are at least erased. The size of the file stays.
-fn write_zeros(file: &File, offset: u64, len: u64) -> io::Result<()> {
-    const PIECE: usize = 256 << 10;
-    let end = file.metadata()?.len().min(offset.saturating_add(len));
-    let mut buffer = vec![0; PIECE];
-    for start in (offset..end).step_by(PIECE) {
-        let piece = &mut buffer[..(end - start).min(PIECE as u64) as usize];
-        file.read_exact_at(piece, start)?;
-        // A range that grows is freed again from its beginning.
-        if piece.iter().any(|byte| *byte != 0) {
-            piece.fill(0);
-            file.write_all_at(piece, start)?;
-        }
-    }
-    Ok(())
+fn punch(_file: &File, _offset: u64, _len: u64) -> io::Result<bool> {
+    Ok(false)
 }
 
 #[cfg(not(target_os = "linux"))]
@@ -587,13 +593,27 @@ mod tests {
 
     #[test]
     fn zeros_replace_a_range_and_do_not_extend_the_file() {
-        let mut file = tempfile::tempfile().unwrap();
-        file.write_all_at(b"0123456789", 0).unwrap();
-        write_zeros(&file, 2, 3).unwrap();
-        write_zeros(&file, 8, 100).unwrap();
-        let mut text = String::new();
-        file.read_to_string(&mut text).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let file = DiskMedium::open(folder.path()).unwrap().create("a").unwrap();
+        file.write_at(b"0123456789", 0).unwrap();
+        write_zeros(&*file, 2, 3).unwrap();
+        write_zeros(&*file, 8, 100).unwrap();
+        let text = std::fs::read_to_string(folder.path().join("a")).unwrap();
         assert_eq!(text.replace('\0', "_"), "01___567__");
+    }
+
+    #[test]
+    fn threads_share_the_permit_to_free_and_a_backup_waits_for_the_last_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let medium = DiskMedium::open(folder.path()).unwrap();
+        let backup = File::create(folder.path().join(IDENTITY)).unwrap();
+        let first = medium.permit_freeing().unwrap();
+        let second = medium.permit_freeing().unwrap();
+        drop(first);
+        assert!(backup.try_lock_shared().is_err());
+        drop(second);
+        backup.try_lock_shared().unwrap();
+        assert!(medium.permit_freeing().is_none());
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! The access of readers and jobs to adopted segments.
 
 use super::LogReader;
-use crate::adopted::{AdoptedSegments, SweepOutcome};
+use crate::adopted::{AdoptedSegments, DeadStretches, SweepOutcome};
+use crate::blob::Existing;
 use crate::runs::RunError;
 use ottla_types::LogPosition;
 use ottla_types::record::StoredBatch;
@@ -21,6 +22,12 @@ impl LogReader {
     pub fn may_have_holes(&self, position: LogPosition) -> bool {
         let files = self.core.store.segment_files();
         files.is_some_and(|files| AdoptedSegments::new(files).may_have_holes(self.segment_of(position)))
+    }
+
+    /// The segments whose index could not be read since the last call.
+    pub fn take_damaged_indexes(&self) -> BTreeSet<u64> {
+        let files = self.core.store.segment_files();
+        files.map(|files| std::mem::take(&mut *files.damaged_indexes.lock())).unwrap_or_default()
     }
 
     /// A start reads no groups of the segments before this one, whichever snapshot it uses.
@@ -43,26 +50,48 @@ impl LogReader {
     ) -> Result<(), RunError> {
         // If a power failure took the end of the segment, the log would continue under an index of other batches.
         self.sync_through(LogPosition((segment + 1) * self.core.store.segment_size()))?;
-        self.adopted()?.write_index(segment, parts, others)
+        // A state in the history may depend on an index that exists already.
+        self.adopted()?.write_index(segment, parts, others, Existing::Keep)
     }
 
-    /// Punches out the batches of an adopted segment that belong to none of the `live` parts, as soon as the history
-    /// allows. No state from `position` on may refer to them, and the segment must not be freed meanwhile.
+    /// Replaces a damaged index with one that lists the parts that are live at `position`. Returns false if it has to
+    /// be called again, because the log is not durable up to there or a backup is running: both have an earlier state.
+    pub fn replace_index(
+        &self,
+        segment: u64,
+        parts: &BTreeMap<LogPosition, Vec<StoredBatch>>,
+        others: &[Range<u64>],
+        position: LogPosition,
+    ) -> Result<bool, RunError> {
+        let permit = self.core.store.permit_freeing();
+        if self.durable() < position || permit.is_none() {
+            return Ok(false);
+        }
+        self.sync_through(position)?;
+        // An empty range in front marks the index as rebuilt.
+        let start = segment * self.core.store.segment_size();
+        let others: Vec<_> = std::iter::once(start..start).chain(others.iter().cloned()).collect();
+        self.adopted()?.write_index(segment, parts, &others, Existing::Replace).map(|()| true)
+    }
+
+    /// Erases the dead batches of an adopted segment, as soon as the history allows. No state from `position` on may
+    /// refer to them, and the segment must not be freed meanwhile. Shorter stretches than `min_punched_bytes` keep
+    /// their space.
     ///
     /// Returns none if it has to be called again: the log is not durable up to `position`, a replay needs the segment,
     /// a backup is running, or `proceed` has returned false.
     pub fn sweep(
         &self,
-        segment: u64,
-        live: &BTreeSet<LogPosition>,
+        dead: &DeadStretches,
+        min_punched_bytes: u64,
         position: LogPosition,
         proceed: &mut dyn FnMut() -> bool,
     ) -> Result<Option<SweepOutcome>, RunError> {
-        if self.durable() < position || segment >= self.first_replayed_segment() {
+        if self.durable() < position || dead.segment >= self.first_replayed_segment() {
             return Ok(None);
         }
         self.sync_through(position)?;
-        self.adopted()?.sweep(segment, live, position, self.history_start(), proceed)
+        self.adopted()?.sweep(dead, min_punched_bytes, position, self.history_start(), proceed)
     }
 
     /// Makes the written log before `position` survive a power failure, whatever its durability. It may block.

@@ -107,7 +107,7 @@ impl LogReader {
 
     /// What the log leaves of its disk to background jobs. `None` if the runs are in a bucket.
     pub fn disk_budget(&self) -> Option<Arc<DiskBudget>> {
-        if self.core.remote.is_some() { None } else { self.core.store.disk_budget() }
+        self.core.disk_budget()
     }
 
     /// Statistics since the log was opened.

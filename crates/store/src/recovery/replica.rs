@@ -46,7 +46,7 @@ impl ReplicaLog {
             core.read_ahead.begin();
             let core = Arc::clone(&core);
             let thread = std::thread::Builder::new().name("ottla-ahead".to_owned());
-            let spawned = thread.spawn(move || core.read_ahead.run(&core.read_pool, &core.stats.syncs));
+            let spawned = thread.spawn(move || core.read_ahead_until_stopped());
             spawned.map_err(OpenError::medium("the log", "starting a thread for"))?;
         }
         Ok(ReplicaLog { core, epoch })

@@ -1,13 +1,18 @@
 //! Decides which groups are written through the page cache.
 //!
 //! Direct writes take less CPU, but a consumer that is further behind than the broker's own memory reaches has to read
-//! every byte back from the device. On a slow volume it may then never catch up. So as long as such a consumer is
-//! around, the log leaves a copy in the page cache, which only uses memory that is free.
+//! every byte back from the device. On a slow volume it may then never catch up. A flush that copies batches reads
+//! them back too. So as long as such a reader is around, the log leaves a copy in the page cache, which only uses
+//! memory that is free.
 
+use super::reserve::LARGE_GROUP;
 use std::ops::Range;
 
 /// A reader follows the log if it is at most this far behind. Caching lasts for as many bytes after its last read.
 const FOLLOWING_BYTES: u64 = 1 << 30;
+/// Groups of these sizes mostly extend their file. On ext4, a direct write that does so adds a third to the journal's
+/// bytes for each sync, which costs more than their copy.
+const EXTENDING_GROUPS: Range<u64> = LARGE_GROUP + 1..128 << 10;
 
 #[derive(Debug, Default)]
 pub(super) struct WriteCaching {
@@ -28,7 +33,12 @@ impl WriteCaching {
         self.covers(position)
     }
 
-    pub(super) fn covers(&self, position: u64) -> bool {
+    /// Whether a group with these positions is written through the cache.
+    pub(super) fn caches(&self, group: &Range<u64>) -> bool {
+        self.covers(group.start) || EXTENDING_GROUPS.contains(&(group.end - group.start))
+    }
+
+    fn covers(&self, position: u64) -> bool {
         self.stretch.contains(&position)
     }
 }

@@ -21,9 +21,9 @@ const SMALL_GROUP: u64 = 6 << 10;
 const SYNC_INTERVAL: u64 = 4 * PIECE;
 /// How far ahead of the writer zeros are written: at first, and when the writer is fast.
 const AHEAD: Range<u64> = PIECE..8 * PIECE;
-/// Above this average size of groups no zeros are written: the change of metadata takes less time than writing
-/// everything twice.
-const LARGE_GROUP: u64 = 100 << 10;
+/// Above this average size of groups no zeros are written. Extending the file adds a commit of the file system's
+/// journal to each sync, which is about this many bytes. Larger groups would pay more for their zeros than they save.
+pub(super) const LARGE_GROUP: u64 = 16 << 10;
 /// While no zeros are written: bytes of log after which the average size is computed again.
 const LOOK: u64 = 8 * PIECE;
 

@@ -25,6 +25,20 @@ fn the_log_fills_the_page_cache_once_a_reader_has_missed_its_memory() {
     assert!(medium.cached_writes() > 0);
 }
 
+#[test]
+fn the_log_fills_the_page_cache_once_a_flush_has_read_it_back() {
+    let medium = FaultMedium::new(1);
+    let mut log = open(&medium, Options { recent: 0, ..quiet() }).unwrap().0.log;
+    let start = log.append(&batch(0, 9000)).unwrap().payload.unwrap();
+    log.flush().unwrap();
+    let range = start..LogPosition(start.0 + 9000);
+    log.reader().scan(std::slice::from_ref(&range), &mut |_, _| Ok(())).unwrap();
+    assert_eq!(medium.cached_writes(), 0);
+    log.append(&batch(1, 9000)).unwrap();
+    log.flush().unwrap();
+    assert_eq!(medium.cached_writes(), 1);
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn a_scan_takes_what_the_writer_has_cached_without_reading_the_device() {

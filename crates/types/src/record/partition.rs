@@ -226,6 +226,31 @@ pub struct StoredBatch {
 }
 
 impl StoredBatch {
+    /// The batch that a record appends, with its bytes at `place`.
+    #[inline]
+    pub fn of(batch: &BatchAppended, place: BatchPlace) -> StoredBatch {
+        let max_timestamp = batch.summary.max_timestamp;
+        StoredBatch {
+            base_offset: batch.base_offset,
+            last_offset: batch.base_offset.plus(i64::from(batch.summary.last_offset_delta)),
+            max_timestamp,
+            appended: if max_timestamp < Millis(0) { batch.at } else { Millis::NONE },
+            place,
+        }
+    }
+
+    /// A marker at this offset.
+    #[inline]
+    pub fn marker(marker: Marker, offset: Offset) -> StoredBatch {
+        StoredBatch {
+            base_offset: offset,
+            last_offset: offset,
+            max_timestamp: marker.at,
+            appended: Millis::NONE,
+            place: BatchPlace::Marker(marker),
+        }
+    }
+
     /// The positions of its bytes, if they are in the log.
     pub fn log_range(&self) -> Option<Range<u64>> {
         let BatchPlace::Log { position, size } = self.place else { return None };

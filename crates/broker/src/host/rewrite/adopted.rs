@@ -1,19 +1,19 @@
 //! The jobs on adopted segments: writing an index, sweeping, and reading a part that is copied into a run after all.
 
-use super::error::{JobError, is_damage};
+use super::error::JobError;
 use super::job::{Job, Output};
 use crate::host::stored::{check_batch, read_unchecked};
 use ottla_core::maintenance::{Adoption, Sweep, SweptSegment};
 use ottla_core::partitions::size;
-use ottla_store::{LogReader, PartBatch, ReadMode, RunError, SweepOutcome};
+use ottla_store::{LogReader, PartBatch, ReadMode, RunError};
 use ottla_types::LogPosition;
 use ottla_types::record::{RunPart, StoredBatch};
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// For pacing, punching a hole counts as moving this many bytes.
+/// For pacing, erasing a stretch counts as moving this many bytes.
 const BYTES_PER_HOLE: u64 = 64 << 10;
-/// How often a sweep checks whether the deletions before it have become durable, and how many times.
+/// How often a job checks whether the deletions before it have become durable, and how many times.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 const MAX_POLLS: usize = 500;
 /// A part is read in pieces of about this size.
@@ -27,24 +27,26 @@ impl Job {
     }
 
     pub(super) fn sweep(&mut self, sweep: &Sweep, output: &mut Output) -> Result<(), JobError> {
-        let Job { reader, pace, .. } = self;
-        let &Sweep { segment, ref live, position } = sweep;
-        for _ in (0..MAX_POLLS).take_while(|_| !reader.is_driven() && reader.durable() < position) {
-            pace.check()?;
+        let &Sweep { segment, ref live, position, holes, may_evacuate } = sweep;
+        let dead = self.reader.adopted()?.dead_stretches(segment, live)?;
+        let waste = holes.waste(&dead.ranges, dead.live_bytes);
+        if may_evacuate && waste.is_excessive() {
+            output.report().swept = Some(SweptSegment { waste, kept_since: None });
+            return Ok(());
+        }
+        self.await_durable(position)?;
+        let proceed = &mut || self.pace.step(BYTES_PER_HOLE).is_ok();
+        let outcome = self.reader.sweep(&dead, holes.min_punched_bytes, position, proceed)?;
+        output.report().swept = outcome.map(|outcome| SweptSegment { waste, kept_since: outcome.kept_since });
+        Ok(())
+    }
+
+    /// Gives the log a moment to become durable up to `position`.
+    pub(super) fn await_durable(&self, position: LogPosition) -> Result<(), JobError> {
+        for _ in (0..MAX_POLLS).take_while(|_| !self.reader.is_driven() && self.reader.durable() < position) {
+            self.pace.check()?;
             std::thread::sleep(POLL_INTERVAL);
         }
-        let outcome = match reader.sweep(segment, live, position, &mut || pace.step(BYTES_PER_HOLE).is_ok()) {
-            Err(error) if is_damage(&error) => {
-                return Err(JobError::Damaged {
-                    position: segment * reader.segment_size(),
-                    what: error.to_string(),
-                });
-            }
-            other => other?,
-        };
-        output.report().swept = outcome.map(|SweepOutcome { live_bytes, used_bytes, kept_since }| {
-            SweptSegment { segment, live_bytes, used_bytes, kept_since }
-        });
         Ok(())
     }
 }
@@ -80,12 +82,15 @@ impl AdoptedScan {
 
     fn list(&self) -> Result<VecDeque<StoredBatch>, RunError> {
         let mut batches = VecDeque::new();
-        self.reader.adopted()?.visit_part(&self.part, self.part.base_offset, &mut |batch| {
+        let adopted = self.reader.adopted()?;
+        adopted.visit_part(&self.part, self.part.base_offset, &mut |batch| {
             batches.push_back(batch);
             true
         })?;
         let listed: u64 = batches.iter().map(|batch| u64::from(size(batch))).sum();
-        if listed != self.part.bytes {
+        if listed != self.part.bytes
+            && !self.part.adopted().is_some_and(|place| adopted.may_lack_offsets(place))
+        {
             let what =
                 format!("the indexes list {listed} bytes of the part here, but it has {}", self.part.bytes);
             return Err(self.damaged(self.part.adopted().map_or(0, |place| place.start.0), what));

@@ -200,7 +200,9 @@ impl JobAssignment {
             | Task::Survey(_)
             | Task::FindDeadParts(_)
             | Task::Adopt(_)
-            | Task::Sweep(_) => {}
+            | Task::Sweep(_)
+            | Task::Evacuate(_)
+            | Task::RepairIndex(_) => {}
         }
         assignment
     }

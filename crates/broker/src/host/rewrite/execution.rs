@@ -59,7 +59,9 @@ impl Execution {
             | Task::Survey(_)
             | Task::FindDeadParts(_)
             | Task::Adopt(_)
-            | Task::Sweep(_) => 1,
+            | Task::Sweep(_)
+            | Task::Evacuate(_)
+            | Task::RepairIndex(_) => 1,
         }
     }
 
@@ -76,6 +78,8 @@ impl Execution {
             Task::Clean(step) => job.continue_pass(step, true, output),
             Task::Adopt(adoption) => job.adopt(adoption, output),
             Task::Sweep(sweep) => job.sweep(sweep, output),
+            Task::Evacuate(evacuation) => job.evacuate(evacuation, output),
+            Task::RepairIndex(repair) => job.repair_index(repair, output),
             Task::Survey(runs) => job.survey(runs, output),
             Task::FindDeadParts(live) => job.find_dead_parts(live, output),
         }

@@ -22,8 +22,18 @@ pub(in crate::host) struct JobResult {
 impl JobResult {
     /// Adds what the next share of the job has written.
     pub(super) fn add(&mut self, share: JobResult) {
-        let JobReport { runs, surveyed, installed: _, damaged, uncleanable, deleted_from, dead, swept, pass } =
-            share.report;
+        let JobReport {
+            runs,
+            surveyed,
+            installed: _,
+            damaged,
+            uncleanable,
+            deleted_from,
+            dead,
+            swept,
+            is_repaired,
+            pass,
+        } = share.report;
         self.installs.extend(share.installs);
         self.bytes += share.bytes;
         self.report.runs.extend(runs);
@@ -33,6 +43,7 @@ impl JobResult {
         self.report.deleted_from.extend(deleted_from);
         self.report.dead.extend(dead);
         self.report.swept = swept;
+        self.report.is_repaired = is_repaired;
         self.report.pass = pass;
     }
 }
@@ -189,6 +200,11 @@ impl Output {
 
     pub(super) fn installs(&mut self, install: Install) {
         self.written.installs.push(install);
+    }
+
+    /// Takes back the installs so far, in the order in which they were added.
+    pub(super) fn take_installs(&mut self) -> Vec<Install> {
+        std::mem::take(&mut self.written.installs)
     }
 
     pub(super) fn report(&mut self) -> &mut JobReport {

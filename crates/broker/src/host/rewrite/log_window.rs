@@ -59,22 +59,10 @@ impl LogWindow {
             self.memory = JobMemory::default();
             self.memory = JobMemory::new(bytes);
         }
-        let gap = if reader.data_objects().is_some() { BUCKET_GAP_BYTES } else { DISK_GAP_BYTES };
-        let segment = |place: &Place| reader.segment_of(LogPosition(place.position));
-        let is_near =
-            |one: &Place, next: &Place| next.position <= one.end() + gap && segment(one) == segment(next);
-        let range =
-            |near: &[Place]| Some(LogPosition(near.first()?.position)..LogPosition(near.last()?.end()));
-        let ranges: Vec<_> = self.places.chunk_by(is_near).filter_map(range).collect();
         let mut remaining = &self.places[..];
-        let mut paced = Ok(());
-        let scanned = reader.scan(&ranges, &mut |position, piece| {
+        scan(reader, &self.places, pace, |position, piece| {
             remaining = copy(remaining, position.0, piece, &mut self.memory);
-            paced = pace.step(piece.len() as u64);
-            if paced.is_err() { Err(std::io::ErrorKind::Interrupted.into()) } else { Ok(()) }
-        });
-        paced?;
-        Ok(scanned?)
+        })
     }
 
     /// The bytes of the batch at `position`. They are empty if the window does not hold it.
@@ -83,6 +71,36 @@ impl LogWindow {
         let place = index.and_then(|index| self.places.get(index));
         place.and_then(|place| self.memory.get(place.at..place.at + place.size)).unwrap_or_default()
     }
+}
+
+/// Loads batches into the page cache in the order of the log, for a job that then reads them in several passes.
+pub(super) fn preload(reader: &LogReader, ranges: &[TailRange], pace: &mut Steps) -> Result<(), JobError> {
+    let mut window = LogWindow::default();
+    window.select(ranges.iter().flat_map(|range| &range.batches));
+    scan(reader, &window.places, pace, |_, _| {})
+}
+
+/// Passes the pieces of the log that hold these places to `show`.
+fn scan(
+    reader: &LogReader,
+    places: &[Place],
+    pace: &mut Steps,
+    mut show: impl FnMut(LogPosition, &[u8]),
+) -> Result<(), JobError> {
+    let gap = if reader.data_objects().is_some() { BUCKET_GAP_BYTES } else { DISK_GAP_BYTES };
+    let segment = |place: &Place| reader.segment_of(LogPosition(place.position));
+    let is_near =
+        |one: &Place, next: &Place| next.position <= one.end() + gap && segment(one) == segment(next);
+    let range = |near: &[Place]| Some(LogPosition(near.first()?.position)..LogPosition(near.last()?.end()));
+    let ranges: Vec<_> = places.chunk_by(is_near).filter_map(range).collect();
+    let mut paced = Ok(());
+    let scanned = reader.scan(&ranges, &mut |position, piece| {
+        show(position, piece);
+        paced = pace.step(piece.len() as u64);
+        if paced.is_err() { Err(std::io::ErrorKind::Interrupted.into()) } else { Ok(()) }
+    });
+    paced?;
+    Ok(scanned?)
 }
 
 /// All the batches that a job takes from the log. The first thread that needs them loads them for the others, so a

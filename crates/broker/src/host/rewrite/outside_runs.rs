@@ -7,11 +7,11 @@ use super::pace::Pace;
 use ottla_core::Shard;
 use ottla_core::maintenance::Task;
 use ottla_core::partitions::InstallParts;
-use ottla_store::{AdoptedSegments, Log, LogReader, OpenError};
+use ottla_store::{Log, LogReader, OpenError};
 use ottla_types::LogPosition;
 use std::ops::Range;
 
-/// Refuses a folder that lacks a segment with readable batches or its index, or that refers to data objects.
+/// Refuses a folder that lacks a segment with readable batches, or that refers to data objects.
 pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenError> {
     if log.reader().has_bucket() {
         return Ok(());
@@ -21,16 +21,7 @@ pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenEr
             "`ottla restore` did not finish writing this directory: remove it and restore again",
         ));
     }
-    check_segments_exist(shard, log)?;
-    let reader = log.reader();
-    let lacks_index = |segment: &u64| !reader.adopted().is_ok_and(|adopted| adopted.has_index(*segment));
-    match shard.partitions().adopted_segments().find(lacks_index) {
-        Some(segment) => Err(OpenError::Missing {
-            file: AdoptedSegments::index_name(segment),
-            why: "it says where the batches of its segment are".to_owned(),
-        }),
-        None => Ok(()),
-    }
+    check_segments_exist(shard, log)
 }
 
 fn check_segments_exist(shard: &Shard, log: &Log) -> Result<(), OpenError> {
@@ -59,7 +50,7 @@ pub(in crate::host) fn write_runs(
     task: Task,
     buffer: u64,
 ) -> Result<InstallParts, JobError> {
-    let pace = Pace::new(reader.clone(), false).begin(true);
+    let pace = Pace::new(&reader, false).begin(true);
     let result =
         Execution::new(Job { runs: reader.runs(), reader, buffer, window: None, pace }, task).run()?;
     if let Some(place) = result.report.damaged.first() {

@@ -3,7 +3,7 @@
 
 use super::error::JobError;
 use ottla_core::maintenance::TailFill;
-use ottla_store::{DiskBudget, IoBackoff, LogReader};
+use ottla_store::{DiskBudget, LogReader};
 use ottla_types::Millis;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -11,9 +11,7 @@ use std::time::Duration;
 
 /// Bytes between two checks of the log.
 const STEP: u64 = 1 << 20;
-/// With a bucket: the longest pause.
-const LONGEST: Duration = Duration::from_millis(64);
-/// With a bucket: the least pause of other jobs while the flush is hurried. They slow down to 100 MB/s at most.
+/// With a bucket: the pause of other jobs while the flush is hurried. They slow down to 100 MB/s at most.
 const PAUSE_FOR_FLUSH: Duration = Duration::from_millis(10);
 /// A flush that stays behind for this long faces more than the disk can take. Preferring it any longer would only
 /// admit more records while the other jobs' work piles up.
@@ -26,13 +24,12 @@ enum Yielding {
     Never,
     /// Their requests share a queue with those of the log.
     Disk(Arc<DiskBudget>),
-    /// A bucket serves requests side by side, so only the latency of the log shows whether they compete.
-    Bucket(IoBackoff),
+    /// A bucket serves requests side by side, so jobs only leave the network and the CPU to a hurried flush.
+    Bucket,
 }
 
 /// What all jobs share.
 pub(super) struct Pace {
-    reader: LogReader,
     stopped: Arc<AtomicBool>,
     hurried: Arc<AtomicBool>,
     yielding: Yielding,
@@ -42,7 +39,6 @@ pub(super) struct Pace {
 /// The pace of one thread of a job.
 #[derive(Clone)]
 pub(super) struct Steps {
-    reader: LogReader,
     stopped: Arc<AtomicBool>,
     hurried: Arc<AtomicBool>,
     yielding: Yielding,
@@ -54,14 +50,14 @@ pub(super) struct Steps {
 }
 
 impl Pace {
-    pub(super) fn new(reader: LogReader, threads: bool) -> Pace {
+    pub(super) fn new(reader: &LogReader, threads: bool) -> Pace {
         let yielding = match reader.disk_budget() {
             _ if !threads => Yielding::Never,
             Some(budget) => Yielding::Disk(budget),
-            None => Yielding::Bucket(IoBackoff::new(reader.stats().syncs.view(), LONGEST)),
+            None => Yielding::Bucket,
         };
         let preference = FlushPreference::default();
-        Pace { reader, stopped: Arc::default(), hurried: Arc::default(), yielding, preference }
+        Pace { stopped: Arc::default(), hurried: Arc::default(), yielding, preference }
     }
 
     /// Jobs end at their next step.
@@ -92,12 +88,8 @@ impl Pace {
     }
 
     /// The pace of a job that begins now.
-    pub(super) fn begin(&mut self, is_flush: bool) -> Steps {
-        if let Yielding::Bucket(backoff) = &mut self.yielding {
-            backoff.begin(self.reader.stats().syncs.view());
-        }
+    pub(super) fn begin(&self, is_flush: bool) -> Steps {
         Steps {
-            reader: self.reader.clone(),
             stopped: Arc::clone(&self.stopped),
             hurried: Arc::clone(&self.hurried),
             yielding: self.yielding.clone(),
@@ -120,16 +112,13 @@ impl Steps {
         }
         let bytes = std::mem::take(&mut self.bytes);
         self.check()?;
-        let is_flush_hurried = self.hurried.load(Relaxed);
-        match &mut self.yielding {
-            Yielding::Never => {}
+        match &self.yielding {
             Yielding::Disk(budget) if self.is_flush => budget.note_flushed(bytes),
             Yielding::Disk(budget) => budget.spend(bytes),
-            Yielding::Bucket(_) if self.is_flush && is_flush_hurried => {}
-            Yielding::Bucket(backoff) => {
-                let for_flush = if is_flush_hurried { PAUSE_FOR_FLUSH } else { Duration::ZERO };
-                std::thread::sleep(backoff.pause(self.reader.stats().syncs.view()).max(for_flush));
+            Yielding::Bucket if !self.is_flush && self.hurried.load(Relaxed) => {
+                std::thread::sleep(PAUSE_FOR_FLUSH)
             }
+            Yielding::Bucket | Yielding::Never => {}
         }
         Ok(())
     }

@@ -78,8 +78,8 @@ pub(crate) async fn run_for_leader(
         );
         return None;
     };
-    let mut pace = StopOnDrop(Pace::new(reader.clone(), !reader.is_driven()));
-    // A replica has no syncs to yield to, and does not know how full the tail is.
+    let pace = StopOnDrop(Pace::new(&reader, !reader.is_driven()));
+    // A replica does not know how full the tail is.
     pace.0.set_hurried(matches!(task, Task::Tail(_)));
     let runs = reader.runs().with_numbers(assignment.first_run..assignment.end_run);
     let window = SharedWindow::for_task(&task, settings.memory.flush);

@@ -37,12 +37,21 @@ impl PlanReader {
             }
             fits
         });
-        let is_complete = listed.is_ok() && following.is_none();
+        let mut is_complete = listed.is_ok() && following.is_none();
         // The batches before a damaged index are returned first.
         if batches.is_empty() {
             listed?;
         }
-        for (batch, bytes) in batches.iter().zip(read_listed(&self.reader, &batches)?) {
+        let all = match read_listed(&self.reader, &batches) {
+            Ok(all) => all,
+            // So are those before a damaged batch.
+            Err(_) if batches.len() > 1 => {
+                is_complete = false;
+                read_listed(&self.reader, &batches[..1])?
+            }
+            Err(error) => return Err(error),
+        };
+        for (batch, bytes) in batches.iter().zip(all) {
             self.push(bytes, batch.base_offset, batch.last_offset);
         }
         self.following = following.or(self.following);

@@ -3,7 +3,7 @@
 use crate::effect::Effects;
 use crate::partitions::batch_size::size;
 use crate::partitions::{Partition, Partitions};
-use ottla_types::record::{PartsInstalled, RunPart};
+use ottla_types::record::{AdoptedPlace, PartsInstalled, RunPart};
 use ottla_types::{Offset, TopicPartition};
 
 /// Parts that were written, to be taken in.
@@ -45,18 +45,32 @@ impl Partitions {
 fn fit(partition: &Partition, install: Install) -> Option<PartsInstalled> {
     let Install { partition: at, from, to, bytes, parts } = install;
     let start = partition.log_start();
-    if parts.first().is_some_and(|part| part.adopted().is_some()) {
-        // An adopted part has no copy of its batches, so it must not claim any that have been released meanwhile.
-        let previous = partition.parts_from(from).first().filter(|part| part.base_offset <= to);
-        if start > from || previous.is_some_and(|part| part.adopted().is_none()) {
-            return None;
-        }
+    if let Some(adopted) = parts.iter().find_map(RunPart::adopted)
+        && !can_claim(partition, from, to, adopted)
+    {
+        return None;
     }
     let held = partition.held(from, to);
     let unchanged = if start <= from { held == bytes } else { held > 0 && held <= bytes };
     let parts = parts.into_iter().filter(|part| part.last_offset >= start).collect();
     let installed = PartsInstalled { partition: at, from, to, parts };
     (unchanged && start <= to && partition.takes(&installed)).then_some(installed)
+}
+
+/// An adopted part has no copy of its batches, so it must not claim any that have been released meanwhile.
+fn can_claim(partition: &Partition, from: Offset, to: Offset, place: AdoptedPlace) -> bool {
+    let mut existing = partition.parts_from(from).iter().take_while(|part| part.base_offset <= to);
+    let is_whole = partition.log_start() <= from;
+    match (existing.next(), existing.next()) {
+        (None, _) => is_whole,
+        (Some(old), None) => {
+            let is_split = old.last_offset == to;
+            old.base_offset == from
+                && old.adopted().is_some_and(|old| old.start == place.start)
+                && (is_whole || is_split)
+        }
+        (Some(_), Some(_)) => false,
+    }
 }
 
 impl Partition {
