@@ -84,8 +84,22 @@ impl Broker {
         self.node.start()
     }
 
+    /// The same, with the usual intervals between checks of retention and compaction.
+    pub(crate) fn restart_with_default_cleanup(&mut self) -> Result<(), String> {
+        self.node.set([("log.retention.check.interval.ms", 300_000), ("log.cleaner.backoff.ms", 15_000)]);
+        self.restart()
+    }
+
     pub(crate) fn data(&self) -> PathBuf {
         self.node.data()
+    }
+
+    /// Its binary, unless it is Kafka.
+    pub(crate) fn ottla(&self) -> Option<&Path> {
+        match &self.node.program {
+            Program::Ottla(path) => Some(path),
+            _ => None,
+        }
     }
 
     /// The id of its process.

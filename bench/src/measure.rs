@@ -2,7 +2,7 @@
 
 use crate::brokers::Broker;
 use crate::figures::Sample;
-use crate::work::{BacklogReader, ClusterWork, Work};
+use crate::work::{BacklogReader, ClusterWork, VolumeWork, Work};
 use crate::{programs, system};
 use ottla_harness::launch::kafka;
 use ottla_harness::process;
@@ -29,6 +29,7 @@ pub(crate) fn prepare(work: Work) -> Result<(), String> {
     match work {
         Work::Backlog(_, BacklogReader::RangedGets) => process::install_package("curl"),
         Work::Backlog(_, BacklogReader::Streams) => kafka::fetch_streams().map(drop),
+        Work::Volume(VolumeWork::Mix { .. }) => programs::build_librdkafka("data/mix"),
         Work::Backlog(..) | Work::CatchUp(_) | Work::Volume(_) => programs::build_librdkafka("data/backlog"),
         Work::Cluster(ClusterWork::Librdkafka { .. }) | Work::Librdkafka { .. } => {
             programs::build_librdkafka("data/perf")

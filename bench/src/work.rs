@@ -1,5 +1,7 @@
 //! The kinds of work that a case can measure, as data. `measure` performs them.
 
+use ottla_harness::throttled_volume::FileSystem;
+
 /// What is measured.
 #[derive(Clone, Copy)]
 pub(crate) enum Work {
@@ -37,6 +39,14 @@ pub(crate) enum Work {
 pub(crate) enum VolumeWork {
     /// Produce as fast as responses allow, while a consumer tails and retention deletes.
     Produce { partitions: u32 },
+    /// The same at a moderate rate, and optionally beside a trickle of tiny records to another topic.
+    Moderate { has_trickle: bool },
+    /// Many topics with producers of their own, which together offer this rate.
+    Mix { bytes_per_second: u64 },
+    /// Delete one of two topics whose batches alternate in the log.
+    Delete(FileSystem),
+    /// Produce to a volume that has been filled and freed several times, and back it up.
+    Aged,
     /// Produce to a cluster while a consumer tails, and count the bytes at its store instead.
     Bucket { nodes: usize, has_wal: bool },
     /// Read a backlog with cold caches.

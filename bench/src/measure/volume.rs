@@ -1,6 +1,8 @@
 //! Stock clients on a broker whose data lies on a throttled volume. The cases with a backlog share one broker.
 
 mod bucket;
+mod freeing;
+mod steady;
 mod traffic;
 
 use super::worker::Worker;
@@ -11,7 +13,7 @@ use crate::work::VolumeWork;
 use crate::{programs, system};
 use ottla_harness::launch::kafka;
 use ottla_harness::process;
-use ottla_harness::throttled_volume::Device;
+use ottla_harness::throttled_volume::{Device, FileSystem};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -49,11 +51,25 @@ impl Volumes {
         other: Option<&Path>,
         unit: u64,
     ) -> Result<Sample, String> {
+        let mut fresh = |file_system, bytes| {
+            self.backlog = None;
+            Setup::start(side, other, file_system, bytes)
+        };
+        let roomy_bytes = VOLUME_BASE_BYTES + VOLUME * unit;
         let reader = match work {
             VolumeWork::Produce { partitions } => {
-                self.backlog = None;
-                return Setup::start(side, other, unit)?.produce_with_retention(partitions, unit);
+                return fresh(FileSystem::Ext4, roomy_bytes)?.produce_with_retention(partitions, unit);
             }
+            VolumeWork::Moderate { has_trickle } => {
+                return fresh(FileSystem::Ext4, roomy_bytes)?.produce_moderately(has_trickle, unit);
+            }
+            VolumeWork::Mix { bytes_per_second } => {
+                return fresh(FileSystem::Ext4, roomy_bytes)?.produce_mix(bytes_per_second, unit);
+            }
+            VolumeWork::Delete(file_system) => {
+                return fresh(file_system, roomy_bytes)?.delete_one_of_two(unit);
+            }
+            VolumeWork::Aged => return fresh(FileSystem::Ext4, freeing::AGED_VOLUME * unit)?.age(unit),
             VolumeWork::Bucket { nodes, has_wal } => return bucket::measure(nodes, has_wal, unit),
             VolumeWork::ReadAll => Reader::All,
             VolumeWork::ReadOnePartition => Reader::OnePartition,
@@ -61,7 +77,7 @@ impl Volumes {
         };
         let (mut setup, filled) = match self.backlog.take() {
             Some(running) if running.0.broker.side == side => running,
-            _ => Setup::start(side, other, unit)?.fill(unit)?,
+            _ => Setup::start(side, other, FileSystem::Ext4, roomy_bytes)?.fill(unit)?,
         };
         setup.cool_down()?;
         let sample = setup.read_backlog(reader, &filled)?;
@@ -85,11 +101,11 @@ struct Setup {
 }
 
 impl Setup {
-    fn start(side: Side, other: Option<&Path>, unit: u64) -> Result<Setup, String> {
+    fn start(side: Side, other: Option<&Path>, file_system: FileSystem, bytes: u64) -> Result<Setup, String> {
         let name = format!("volume-{side}");
         Device::remove_leftover(&brokers::folder(&name).join("data"));
         let node = brokers::node(side, other, &name)?;
-        let device = Device::mount(&node.data(), VOLUME_BASE_BYTES + VOLUME * unit)
+        let device = Device::mount(&node.data(), bytes, file_system)
             .inspect_err(|why| {
                 eprintln!("bench: the volume is not throttled, and only bytes are counted: {why}")
             })
@@ -173,6 +189,12 @@ impl Setup {
         }
     }
 
+    /// Ottla begins to free and to erase 30 s after the cause.
+    fn await_delayed_work(&self) -> Result<(), String> {
+        std::thread::sleep(Duration::from_secs(35));
+        self.await_idle()
+    }
+
     fn await_idle(&self) -> Result<(), String> {
         for _ in 0..LIMIT.as_secs() / QUIET_TIME.as_secs() {
             let before = self.traffic()?;
@@ -185,10 +207,15 @@ impl Setup {
     }
 }
 
-fn start_clients(bootstrap: &str, topic: &str, bytes: u64, bytes_per_second: u64) -> Result<Worker, String> {
+/// `topics` are separated by commas, and get the records in turn.
+fn start_clients(bootstrap: &str, topics: &str, bytes: u64, bytes_per_second: u64) -> Result<Worker, String> {
+    start_java("Volume", &[bootstrap, topics, &bytes.to_string(), &bytes_per_second.to_string(), "1000"])
+}
+
+/// Starts a program of e2e/bench/data, and waits until it is ready.
+fn start_java(name: &str, arguments: &[&str]) -> Result<Worker, String> {
     let mut java = programs::java(&kafka::fetch()?);
-    java.arg(process::root().join("e2e/bench/data/Volume.java"));
-    java.args([bootstrap, topic, &bytes.to_string(), &bytes_per_second.to_string()]);
+    java.arg(process::root().join(format!("e2e/bench/data/{name}.java"))).args(arguments);
     let clients = Worker::start(&mut java)?;
     clients.receive("ready", Duration::from_secs(180))?;
     Ok(clients)

@@ -17,12 +17,12 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * A producer and a tailing consumer, both at default settings. Arguments: BOOTSTRAP TOPIC BYTES BYTES_PER_SECOND, where
- * a rate of 0 is no limit. It prints "ready" and waits for a line. Then it produces until it has sent BYTES or another
- * line arrives, waits until the consumer has read everything, and prints "done NAME=NUMBER...".
+ * A producer and a tailing consumer, both at default settings. Arguments: BOOTSTRAP TOPICS BYTES BYTES_PER_SECOND
+ * RECORD_BYTES. The topics are separated by commas and get the records in turn, and a rate of 0 is no limit. It prints
+ * "ready" and waits for a line. Then it produces until it has sent BYTES or another line arrives, waits until the
+ * consumer has read everything, and prints "done NAME=NUMBER...".
  */
 public final class Volume {
-    private static final int RECORD_BYTES = 1000;
     /** The producer's default delivery timeout, after which a record fails. */
     private static final int MAX_MILLIS = 120_000;
     private static final long SILENCE_NANOS = Duration.ofSeconds(60).toNanos();
@@ -30,26 +30,30 @@ public final class Volume {
     /** The number of records for each latency in milliseconds. */
     private final long[] latencies = new long[MAX_MILLIS + 1];
     private final AtomicLong consumed = new AtomicLong();
+    private final int recordBytes;
     private long inFirstPartition;
     private volatile Exception failure;
 
-    private Volume() { }
+    private Volume(int recordBytes) {
+        this.recordBytes = recordBytes;
+    }
 
     public static void main(String[] arguments) throws Exception {
         Map<String, Object> settings = Map.of("bootstrap.servers", arguments[0]);
-        String topic = arguments[1];
-        long records = Long.parseLong(arguments[2]) / RECORD_BYTES;
-        double rate = Double.parseDouble(arguments[3]) / RECORD_BYTES;
+        List<String> topics = List.of(arguments[1].split(","));
+        int recordBytes = Integer.parseInt(arguments[4]);
+        long records = Long.parseLong(arguments[2]) / recordBytes;
+        double rate = Double.parseDouble(arguments[3]) / recordBytes;
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in));
-        Volume load = new Volume();
-        load.startConsumer(arguments[0], topic);
+        Volume load = new Volume(recordBytes);
+        load.startConsumer(arguments[0], topics);
         try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer())) {
-            producer.partitionsFor(topic);
+            topics.forEach(producer::partitionsFor);
             System.out.println("ready");
             lines.readLine();
             CompletableFuture<String> stop = CompletableFuture.supplyAsync(() -> readLine(lines));
             long begun = System.nanoTime();
-            long sent = load.produce(producer, topic, records, rate, stop);
+            long sent = load.produce(producer, topics, records, rate, stop);
             double seconds = (System.nanoTime() - begun) / 1e9;
             load.awaitConsumer(sent);
             System.out.println("done " + load.report(sent, seconds));
@@ -69,10 +73,10 @@ public final class Volume {
     }
 
     /** Returns once the consumer has its partitions and its positions. */
-    private void startConsumer(String bootstrap, String topic) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "group.id", topic);
+    private void startConsumer(String bootstrap, List<String> topics) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "group.id", topics.get(0));
         var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
-        consumer.subscribe(List.of(topic));
+        consumer.subscribe(topics);
         while (consumer.assignment().isEmpty()) {
             consumer.poll(Duration.ofMillis(100));
         }
@@ -89,9 +93,9 @@ public final class Volume {
     }
 
     private long produce(
-            KafkaProducer<byte[], byte[]> producer, String topic, long records, double rate, CompletableFuture<?> stop)
-            throws InterruptedException {
-        byte[] value = new byte[RECORD_BYTES];
+            KafkaProducer<byte[], byte[]> producer, List<String> topics, long records, double rate,
+            CompletableFuture<?> stop) throws InterruptedException {
+        byte[] value = new byte[recordBytes];
         new Random(1).nextBytes(value);
         long begun = System.nanoTime();
         long sent = 0;
@@ -103,6 +107,7 @@ public final class Volume {
                 Thread.sleep(1);
                 continue;
             }
+            String topic = topics.get((int) (sent % topics.size()));
             producer.send(new ProducerRecord<>(topic, value), (metadata, error) -> acknowledge(due, metadata, error));
             sent++;
         }
@@ -141,7 +146,7 @@ public final class Volume {
         return String.format(
                 Locale.ROOT,
                 "requests=%d records=%d bytes=%d seconds=%f p50=%d p99=%d in_first_partition=%d",
-                sent, sent, sent * RECORD_BYTES, seconds, microsOf(sent / 2), microsOf(sent * 99 / 100), inFirstPartition);
+                sent, sent, sent * recordBytes, seconds, microsOf(sent / 2), microsOf(sent * 99 / 100), inFirstPartition);
     }
 
     /** The latency of the record with this rank, rounded up to a millisecond. */

@@ -6,6 +6,7 @@ use clients::Clients;
 use kills::Killer;
 use sample::Sample;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use subject::{Subject, Target};
 
 mod clients;
@@ -51,7 +52,10 @@ pub struct Options {
     /// Put the data on a volume that is limited to 125 MB/s and 3,000 operations per second. This needs root.
     #[arg(long, requires = "rate")]
     throttled: bool,
-    /// The output folder in target/soak [default: the value of --against, plus -throttled and -kill].
+    /// Vary that volume's bandwidth twofold, and let it discard what is freed.
+    #[arg(long, requires = "throttled")]
+    varied: bool,
+    /// The output folder in target/soak [default: the value of --against, plus -throttled, -varied and -kill].
     #[arg(long, value_parser = folder_name)]
     name: Option<String>,
 }
@@ -60,7 +64,8 @@ impl Options {
     fn case_name(&self) -> String {
         let throttled = if self.throttled { "-throttled" } else { "" };
         let kill = if self.kill { "-kill" } else { "" };
-        format!("{}{throttled}{kill}", self.against.name())
+        let varied = if self.varied { "-varied" } else { "" };
+        format!("{}{throttled}{varied}{kill}", self.against.name())
     }
 
     fn min_seconds(&self) -> f64 {
@@ -195,6 +200,9 @@ impl Soak<'_> {
     ) -> Result<(), String> {
         subject.deployment.check()?;
         let Some(load) = clients.poll()? else { return Ok(()) };
+        if let Some(volume) = subject.volume.as_ref().filter(|_| self.options.varied) {
+            volume.vary(Duration::from_secs_f64(load.seconds))?;
+        }
         let sample = Sample::new(load, subject.observe(), samples.last());
         println!("{}", report::progress(&sample));
         report::append_csv(&subject.deployment.folder.join("samples.csv"), &sample)?;

@@ -14,6 +14,37 @@ const OPERATIONS_PER_SECOND: u64 = 3000;
 const CONTROLLER: &str = "/sys/fs/cgroup/blkio";
 const COMMAND_LIMIT: Duration = Duration::from_secs(300);
 
+/// A varied device takes these shares of its bandwidth in turn, in percent.
+const VARIED_SPEEDS: [u64; 7] = [100, 72, 144, 88, 120, 76, 100];
+const VARIATION_INTERVAL: Duration = Duration::from_secs(7);
+
+/// The file system of a volume.
+#[derive(Clone, Copy, Debug)]
+pub enum FileSystem {
+    /// ext4.
+    Ext4,
+    /// ext4 that tells the device about every block that it frees.
+    Ext4WithDiscard,
+    /// XFS.
+    Xfs,
+    /// btrfs.
+    Btrfs,
+}
+
+impl FileSystem {
+    /// The Debian package, and the command that formats a device.
+    fn formatter(self) -> (&'static str, &'static [&'static str]) {
+        match self {
+            // Otherwise the kernel would initialize the tables during the measurement.
+            FileSystem::Ext4 | FileSystem::Ext4WithDiscard => {
+                ("e2fsprogs", &["mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0"])
+            }
+            FileSystem::Xfs => ("xfsprogs", &["mkfs.xfs", "-q"]),
+            FileSystem::Btrfs => ("btrfs-progs", &["mkfs.btrfs", "-q"]),
+        }
+    }
+}
+
 /// A file system on a throttled device. It is removed with its content when this is dropped.
 pub struct Device {
     mount_point: PathBuf,
@@ -21,8 +52,8 @@ pub struct Device {
 }
 
 impl Device {
-    /// Mounts an empty ext4 of this size. That needs root.
-    pub fn mount(mount_point: &Path, bytes: u64) -> Result<Device, String> {
+    /// Mounts an empty file system of this size. That needs root.
+    pub fn mount(mount_point: &Path, bytes: u64, file_system: FileSystem) -> Result<Device, String> {
         // The limits of a group don't apply to the groups below it.
         if !files::read("/proc/self/cgroup".as_ref())?.lines().any(|line| line.ends_with(":blkio:/")) {
             return Err(
@@ -37,7 +68,7 @@ impl Device {
         // The open device keeps the image, and its space is freed when that is detached.
         fs::remove_file(&image).map_err(|error| format!("cannot remove {}: {error}", image.display()))?;
         let path = attached?;
-        let mounted = format_and_mount(path.trim(), mount_point);
+        let mounted = format_and_mount(path.trim(), mount_point, file_system);
         // A mounted device is only marked, and detaches itself after the unmount.
         let detached = run(Command::new("losetup").args(["--detach", path.trim()]));
         mounted?;
@@ -56,10 +87,11 @@ impl Device {
 
     /// The loop device that is mounted exactly there.
     fn at(mount_point: &Path) -> Option<Device> {
-        let id = mount_point.metadata().ok()?.dev();
-        if id == mount_point.parent()?.metadata().ok()?.dev() {
-            return None;
-        }
+        // The files of btrfs don't carry the number of their device.
+        let mut findmnt = Command::new("findmnt");
+        let source =
+            run(findmnt.args(["--noheadings", "--output=SOURCE", "--mountpoint"]).arg(mount_point)).ok()?;
+        let id = Path::new(source.trim()).metadata().ok()?.rdev();
         let number = format!("{}:{}", rustix::fs::major(id as _), rustix::fs::minor(id as _));
         let is_loop = Path::new(&format!("/sys/dev/block/{number}/loop")).exists();
         is_loop.then(|| Device { mount_point: mount_point.to_owned(), number })
@@ -75,6 +107,12 @@ impl Device {
             }
         }
         Ok(())
+    }
+
+    /// Sets the bandwidth that a device whose speed varies twofold has after this time.
+    pub fn vary(&self, elapsed: Duration) -> Result<(), String> {
+        let phase = (elapsed.as_secs() / VARIATION_INTERVAL.as_secs()) as usize % VARIED_SPEEDS.len();
+        self.limit(BYTES_PER_SECOND / 100 * VARIED_SPEEDS[phase], OPERATIONS_PER_SECOND)
     }
 
     /// The device's number, as `MAJOR:MINOR`.
@@ -94,10 +132,14 @@ impl Drop for Device {
     }
 }
 
-fn format_and_mount(device: &str, mount_point: &Path) -> Result<(), String> {
-    // Otherwise the kernel would initialize the tables during the measurement.
-    run(Command::new("mkfs.ext4").args(["-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", device]))?;
-    run(Command::new("mount").arg(device).arg(mount_point)).map(drop)
+fn format_and_mount(device: &str, mount_point: &Path, file_system: FileSystem) -> Result<(), String> {
+    let (package, words) = file_system.formatter();
+    if !Path::new("/sbin").join(words[0]).exists() {
+        process::install_package(package)?;
+    }
+    run(Command::new(words[0]).args(&words[1..]).arg(device))?;
+    let options = if matches!(file_system, FileSystem::Ext4WithDiscard) { "discard" } else { "defaults" };
+    run(Command::new("mount").args(["-o", options, device]).arg(mount_point)).map(drop)
 }
 
 fn run(command: &mut Command) -> Result<String, String> {

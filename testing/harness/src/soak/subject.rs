@@ -6,7 +6,7 @@ use super::{GB, Options};
 use crate::files;
 use crate::launch::{Deployment, Layout, Node, Program, Storage};
 use crate::process::{Guard, ReservedPort};
-use crate::throttled_volume::Device;
+use crate::throttled_volume::{Device, FileSystem};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -74,7 +74,7 @@ pub(super) struct Subject {
     pub(super) metrics: Metrics,
     pub(super) kills: usize,
     store: Option<DelayedStore>,
-    volume: Option<Device>,
+    pub(super) volume: Option<Device>,
     data: PathBuf,
 }
 
@@ -88,7 +88,9 @@ impl Subject {
         let store = is_cluster.then(|| DelayedStore::start(clients, deployment.store_port())).transpose()?;
         // With room to spare, because a broker behaves differently on a nearly full disk.
         let volume_bytes = (1.5 * options.max_space_gigabytes * GB) as u64;
-        let volume = options.throttled.then(|| Device::mount(&data, volume_bytes)).transpose()?;
+        let file_system = if options.varied { FileSystem::Ext4WithDiscard } else { FileSystem::Ext4 };
+        let volume =
+            options.throttled.then(|| Device::mount(&data, volume_bytes, file_system)).transpose()?;
         let mut subject = Subject { deployment, metrics: Metrics::default(), kills: 0, store, volume, data };
         for node in &mut subject.deployment.nodes {
             if let Some(store) = &subject.store {
