@@ -2,7 +2,7 @@
 //!
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
 //! `caller.rs` lets other threads do that while the log is idle, `in_flight.rs` orders what the store has finished,
-//! `content.rs` and `assembler.rs` copy large batches outside the locks,
+//! `content.rs` and `assembler.rs` copy large batches outside the locks, `pairing.rs` lets full batches share a sync,
 //! `maintenance.rs`, `bucket_work.rs`, `bundle_work.rs` and `history_work.rs` do the background work.
 
 mod assembler;
@@ -13,6 +13,7 @@ mod content;
 mod history_work;
 mod in_flight;
 mod maintenance;
+mod pairing;
 mod state;
 mod writer;
 

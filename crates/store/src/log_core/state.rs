@@ -9,6 +9,7 @@
 
 use super::caller::Callers;
 use super::content::GroupContent;
+use super::pairing::Pairing;
 use crate::buffer::{Buffer, Pool};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
@@ -65,6 +66,7 @@ pub(crate) struct State {
     /// The writer thread waits for work.
     pub(crate) writer_waits: bool,
     pub(crate) callers: Callers,
+    pub(crate) pairing: Pairing,
     /// Number of threads that wait for progress.
     pub(crate) waiters: usize,
     /// Threads should end.

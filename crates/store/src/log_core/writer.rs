@@ -1,5 +1,5 @@
 //! The writer: seals groups in the order of the log and hands them to the store, as many at once as the store takes.
-//! A disk needs no timer: the records that arrive while the store is busy form the next group.
+//! On a disk, the records that arrive while the store is busy form the next group.
 
 use super::caller::SLOW_WRITE;
 use super::content::GroupBytes;
@@ -7,6 +7,7 @@ use super::state::{OpenGroup, State};
 use super::{InFlight, LogCore};
 use crate::error::LogFailure;
 use crate::group_store::{GroupObserver, SealedGroup};
+use crate::options::Durability;
 use crate::remote::SlotStore;
 use ottla_disk_format::{GROUP_HEADER, GroupHeader, seal_group_from};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
@@ -62,7 +63,10 @@ impl LogCore {
             if state.failed.is_some() {
                 return None;
             }
-            let delay = self.slot_store().and_then(|store| self.schedule(store, &mut state));
+            let delay = match self.slot_store() {
+                Some(store) => self.schedule(store, &mut state),
+                None => self.pairing_delay(&mut state),
+            };
             if delay.is_none() && self.store_takes_more() && !state.callers.is_writing {
                 if let Some(group) = state.take_group(&*self.store) {
                     return Some(group);
@@ -95,6 +99,21 @@ impl LogCore {
             state.kicked = true;
         }
         (!delay.is_zero()).then_some(delay)
+    }
+
+    /// On a disk: how long the open group waits for a second record.
+    fn pairing_delay(&self, state: &mut State) -> Option<Duration> {
+        let is_next = state.kicked && state.closed.is_empty() && !state.stop && !state.callers.is_writing;
+        let open = state.open.as_ref().filter(|_| is_next && self.syncs_to_a_disk())?;
+        let entries = open.position + GROUP_HEADER as u64..open.end();
+        let delay = state.pairing.delay(entries, Instant::now())?;
+        // A caller would write each batch by itself.
+        state.callers.solitary_groups = 0;
+        Some(delay)
+    }
+
+    fn syncs_to_a_disk(&self) -> bool {
+        self.options.durability == Durability::Sync && !self.store.is_memory()
     }
 
     fn store_takes_more(&self) -> bool {
