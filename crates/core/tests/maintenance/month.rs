@@ -290,11 +290,12 @@ fn ordinary_batches_with_one_retention() {
     assert!(adopting < 1.6);
 }
 
+/// These batches would not die together, so they are copied. Trying to adopt them must cost next to nothing.
 #[test]
 #[ignore = "needs an optimized build"]
 fn ordinary_batches_with_mixed_retention() {
     let (adopting, copying) = ORDINARY.compare_with_copying();
-    assert!(adopting <= copying / 2.0);
+    assert!(adopting <= copying * 1.05);
 }
 
 /// These partitions are too quiet to be adopted.
