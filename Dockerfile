@@ -1,4 +1,4 @@
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends musl-tools python3 \
     && rustup target add "$(uname -m)-unknown-linux-musl"
 WORKDIR /ottla-source

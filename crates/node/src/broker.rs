@@ -61,7 +61,12 @@ impl Broker {
         let http = HttpSockets::bind(config, &sockets)?;
         let listeners = sockets.listeners();
         // While a node replays the log of a cluster, it refuses Kafka clients, so that they try the next node at once.
-        let sockets = Some(sockets).filter(|_| !config.is_cluster()).unwrap_or_default();
+        let sockets = if config.is_cluster() {
+            drop(sockets);
+            Sockets::default()
+        } else {
+            sockets
+        };
         let environment = Environment::default();
         let _standby = stand_by(config, &http, &environment.health)?;
         let start = RoleStart::new(

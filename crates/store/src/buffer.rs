@@ -126,7 +126,7 @@ impl Pool {
     fn huge_memory(&self, capacity: usize) -> Option<Memory> {
         let capacity = (capacity > WORTH_HUGE_PAGE).then(|| capacity.next_multiple_of(HUGE_PAGE))?;
         self.reuse(capacity).or_else(|| {
-            self.huge_left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(capacity)).ok()?;
+            self.huge_left.try_update(Relaxed, Relaxed, |left| left.checked_sub(capacity)).ok()?;
             Memory::in_huge_pages(capacity).or_else(|| {
                 self.huge_left.fetch_add(capacity, Relaxed);
                 None

@@ -170,7 +170,7 @@ impl World {
     /// A time for the history, in microseconds: no two are the same.
     pub(crate) fn stamp(&self) -> u64 {
         let now = 1000 * self.now();
-        let last = self.stamps.fetch_update(Relaxed, Relaxed, |last| Some(now.max(last + 1)));
+        let last = self.stamps.try_update(Relaxed, Relaxed, |last| Some(now.max(last + 1)));
         now.max(last.unwrap_or(0) + 1)
     }
 

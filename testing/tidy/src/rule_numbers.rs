@@ -101,8 +101,8 @@ fn rules_of_test(line: &str) -> Vec<RuleNumber> {
     };
     let name = name.to_ascii_uppercase();
     let words: Vec<&str> = name.split(['_', '(']).collect();
-    let is_number = |pair: &&[&str]| pair[0].len() == 1 && pair[1].parse::<u16>().is_ok();
-    let pairs = words.chunks_exact(2).take_while(is_number);
+    let is_number = |pair: &&[&str; 2]| pair[0].len() == 1 && pair[1].parse::<u16>().is_ok();
+    let pairs = words.as_chunks().0.iter().take_while(is_number);
     pairs.filter_map(|pair| RuleNumber::new(pair[0], pair[1])).collect()
 }
 

@@ -66,7 +66,7 @@ fn denied_row(rights: &Rights<'_>, topic: &DeleteTopicState) -> Option<Deletable
         return None;
     }
     Some(DeletableTopicResult {
-        name: Some(name).filter(|_| describes || topic.name.is_some()),
+        name: (describes || topic.name.is_some()).then_some(name),
         topic_id: topic.topic_id,
         error_code: TOPIC_DENIED,
         error_message: denied_text(),

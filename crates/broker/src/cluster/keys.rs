@@ -19,7 +19,7 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Runs until it is dropped.
 pub(super) async fn keep_current(monitor: &Monitor) -> Infallible {
-    let Some(keyring) = monitor.key.keyring() else { return pending().await };
+    let Some(keyring) = monitor.key.keyring() else { match pending::<Infallible>().await {} };
     let is_leader = monitor.host.replica().is_none();
     let mut nodes = monitor.host.cluster().nodes();
     let role_begun = Instant::now();

@@ -164,7 +164,7 @@ impl Doctor {
     /// Whether a replica should send its findings to the leader. True once for a new finding, and then at intervals.
     pub(crate) fn take_report_turn(&self, now: Millis) -> bool {
         let next = now.after(REPORT_INTERVAL).0;
-        self.next_report.fetch_update(Relaxed, Relaxed, |due| (due <= now.0).then_some(next)).is_ok()
+        self.next_report.try_update(Relaxed, Relaxed, |due| (due <= now.0).then_some(next)).is_ok()
     }
 }
 

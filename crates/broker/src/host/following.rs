@@ -39,7 +39,7 @@ pub fn start_on_bucket(
 ) -> Result<RunningHost, StartError> {
     let description = format!("a replica of {}", bucket.client.bucket.url());
     // An offline command does not have the nodes' settings. It serves no clients and declares no settings.
-    let shared = Some(shared).filter(|_| !options.log.is_offline);
+    let shared = (!options.log.is_offline).then_some(shared);
     let (mut follower, shard, has_claimed) =
         read_and_claim_if(bucket, &options, &|shard| check_fit(shard, shared.as_ref()).is_ok())?;
     check_fit(&shard, shared.as_ref())?;

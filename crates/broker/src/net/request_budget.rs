@@ -60,7 +60,7 @@ impl Common {
     /// Takes the bytes if they are available and `reserve` bytes remain free afterwards.
     fn take(&self, bytes: usize, reserve: usize) -> bool {
         let take = |left: usize| left.checked_sub(bytes).filter(|after| *after >= reserve);
-        self.left.fetch_update(SeqCst, SeqCst, take).is_ok()
+        self.left.try_update(SeqCst, SeqCst, take).is_ok()
     }
 
     /// Pays for all waiters that fit.

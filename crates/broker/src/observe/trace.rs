@@ -225,7 +225,7 @@ impl Trace {
     fn reserve(&self, bytes: usize) -> bool {
         let most = self.shared.limit / 4;
         let more = |held: usize| held.checked_add(bytes).filter(|after| *after <= most);
-        self.shared.pending.fetch_update(Relaxed, Relaxed, more).is_ok()
+        self.shared.pending.try_update(Relaxed, Relaxed, more).is_ok()
     }
 
     fn release(&self, bytes: usize) {

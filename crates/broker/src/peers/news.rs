@@ -62,7 +62,8 @@ impl NewsReader {
         let records = |partition: &PartitionData| partition.records.as_ref().map(Records::to_bytes);
         let log = partitions.next().ok_or(io::ErrorKind::InvalidData)?;
         let names = records(log).unwrap_or_default();
-        let slots = names.chunks_exact(16).map(|mut name| {
+        let slots = names.as_chunks::<16>().0.iter().map(|name| {
+            let mut name = name.as_slice();
             let position = name.get_u64();
             let size = name.get_u64();
             let content = partitions.next().and_then(|partition| match partition.partition_index {
@@ -103,7 +104,8 @@ impl Subscription {
         self.wait = Duration::from_millis(request.max_wait_ms.unsigned_abs().into());
         let changes = request.unknown_tags.iter().find(|(tag, _)| *tag == CHANGES_TAG);
         self.wants_excerpts = changes.is_some();
-        for mut change in changes.iter().flat_map(|(_, bytes)| bytes.chunks_exact(PARTITION_BYTES)) {
+        for change in changes.iter().flat_map(|(_, bytes)| bytes.as_chunks::<PARTITION_BYTES>().0) {
+            let mut change = change.as_slice();
             let topic = TopicId(change.get_u128().to_be_bytes());
             let partition = TopicPartition { topic, partition: change.get_i32() };
             if !self.wanted.remove(&partition) {

@@ -52,6 +52,7 @@ impl Survivor {
     ) -> Result<Split, E> {
         let MergeRange { class, partition, cut, start, .. } = self.0;
         let part = self.part();
+        #[expect(clippy::expect_used, reason = "only adopted parts have batches in a segment")]
         let place = part.adopted().expect("a survivor is adopted");
         let mut passed = RunPart { bytes: 0, max_timestamp: Millis::NONE, appended: Millis::NONE, ..*part };
         let mut is_complete = true;

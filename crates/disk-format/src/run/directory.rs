@@ -218,7 +218,7 @@ impl DirectoryWriter {
         if let Some(open) = self.open {
             self.close(open.end, open.next_offset);
         }
-        for (index, page) in self.pages.chunks_exact_mut(PAGE).enumerate() {
+        for (index, page) in self.pages.as_chunks_mut::<PAGE>().0.iter_mut().enumerate() {
             let entries = u32_at(page, 12).unwrap_or(0) as usize;
             let used = page.get(..HEADER + entries * ENTRY).unwrap_or_default();
             let checksum = checksum(id, place + (index * PAGE) as u64, used);

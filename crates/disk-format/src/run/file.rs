@@ -152,7 +152,7 @@ impl RunId {
         if crc32c::crc32c(table) != footer.checksum {
             return Err(RunFault::Checksum(what));
         }
-        let rows = table.chunks_exact(ROW).map(|row| RunRow::decode(self.run, row));
+        let rows = table.as_chunks::<ROW>().0.iter().map(|row| RunRow::decode(self.run, row));
         rows.collect::<Option<Vec<RunRow>>>().ok_or(RunFault::Nonsense(what))
     }
 }

@@ -124,7 +124,7 @@ impl Notation {
             Notation::Hex | Notation::HexWords => {
                 let start = bytes.len();
                 let digits = cell.strip_prefix("0x").unwrap_or(cell);
-                push_hex(Some(digits).filter(|_| cell.len() <= width)?, bytes)?;
+                push_hex((cell.len() <= width).then_some(digits)?, bytes)?;
                 if self == Notation::HexWords {
                     bytes[start..].reverse();
                 }

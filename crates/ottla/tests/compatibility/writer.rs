@@ -249,7 +249,7 @@ fn write_split_part(storage: &Storage, program: &Program, player: &mut Player) {
     wait_for("an evacuation", || reclaimed() > Some(0.0));
     wait_for("its end", || server.metric(r#"ottla_maintenance_running_jobs{kind="reclaim"}"#) == Some(0.0));
     drop(server);
-    let indexes = storage.files().into_iter().map(|(name, _)| name).filter(|name| name.starts_with("index-"));
+    let indexes = storage.files().into_keys().filter(|name| name.starts_with("index-"));
     let index = Path::new(storage.path()).join(indexes.max().unwrap());
     std::fs::remove_file(&index).unwrap();
     let _server = storage.serve(program, &[]);

@@ -333,18 +333,13 @@ fn read_head(stream: &TcpStream) -> String {
         .join("\n")
 }
 
-/// Answers one request for keys by http, also as a proxy that is asked for a tunnel first. The thread returns the first
-/// request.
+/// Answers one request for keys by http, also as a proxy. The thread returns the request.
 fn publish_once(keys: String) -> (SocketAddr, thread::JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let server = thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         let head = read_head(&stream);
-        if head.starts_with("CONNECT") {
-            stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
-            read_head(&stream);
-        }
         write!(stream, "HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{keys}", keys.len()).unwrap();
         head
     });
@@ -384,10 +379,7 @@ fn s_156_keys_of_another_host_come_by_http_with_the_setting_and_through_the_prox
     let broker = Process::with_variables(&settings, &variables);
     assert_eq!(log_in(broker.address, &issuer.token("alice", 600)).1.error_code, 0);
     let head = server.join().unwrap();
-    assert!(
-        head.starts_with("CONNECT keycloak.invalid:8080 ") && head.contains("Basic dXNlcjpodW50ZXIy"),
-        "{head}"
-    );
+    assert!(head.starts_with(&format!("GET {url} ")) && head.contains("Basic dXNlcjpodW50ZXIy"), "{head}");
     let (_, stderr) = broker.stop();
     assert!(stderr.contains("through the proxy") && !stderr.contains("hunter2"), "{stderr}");
 }

@@ -20,7 +20,7 @@ fn a_backlog_is_read_whole_from_a_store_that_throttles() {
         let remaining = Arc::clone(&refusals);
         let world = World::with_store(move |request, store| {
             let reads_a_run = request.operation() == "GetObject" && request.key.contains("/run/");
-            if reads_a_run && remaining.fetch_update(Relaxed, Relaxed, |count| count.checked_sub(1)).is_ok() {
+            if reads_a_run && remaining.try_update(Relaxed, Relaxed, |count| count.checked_sub(1)).is_ok() {
                 return Response::error(503, "SlowDown");
             }
             store.answer(&request)

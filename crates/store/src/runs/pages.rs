@@ -108,7 +108,7 @@ impl Pages {
         let mut bytes = vec![0; count as usize * PAGE];
         run.fill(&mut bytes, place(index))?;
         let mut first = None;
-        for (number, bytes) in (index..).zip(bytes.chunks_exact(PAGE)) {
+        for (number, bytes) in (index..).zip(bytes.as_chunks::<PAGE>().0) {
             let at = place(number);
             match DirectoryPage::check(&run.id, at, number, bytes) {
                 Ok(page) => {

@@ -15,7 +15,7 @@ const DELETED: u8 = 0xab;
 #[cfg(test)]
 fn has_deleted_bytes(medium: &FaultMedium) -> bool {
     let mut contents = medium.files().into_iter().map(|(name, _)| medium.contents(&name));
-    contents.any(|bytes| bytes.chunks_exact(4096).any(|block| block == [DELETED; 4096]))
+    contents.any(|bytes| bytes.as_chunks().0.contains(&[DELETED; 4096]))
 }
 
 #[cfg(test)]
@@ -143,7 +143,7 @@ fn the_bytes_that_the_writer_needs_next_are_overwritten_last() {
     assert!(erase_until(&mut log, &medium, 20));
     let segment = medium.contents("segment-000000000003");
     let ahead = &segment[(log.end().0 % SEGMENT_BYTES).next_multiple_of(4096) as usize..];
-    let is_zero: Vec<bool> = ahead.chunks_exact(4096).map(|block| block == [0; 4096]).collect();
+    let is_zero: Vec<bool> = ahead.as_chunks().0.iter().map(|block| *block == [0; 4096]).collect();
     assert!(is_zero.is_sorted(), "old bytes lie beyond the zeros");
     assert_eq!((is_zero.first(), is_zero.last()), (Some(&false), Some(&true)));
 }

@@ -235,7 +235,7 @@ impl<'a> Pipeline<'a> {
             workers.clear();
         }
         let filler = format!("fill ({})", self.options.client.filler().name());
-        let filler = Some(filler).filter(|_| !self.filler_progress.is_after(time));
+        let filler = (!self.filler_progress.is_after(time)).then_some(filler);
         workers.iter().chain(&mixers).map(|hand| hand.name.clone()).chain(filler).collect()
     }
 

@@ -339,5 +339,5 @@ const COARSER: [(&str, &[(&str, &str)]); 4] = [
 fn default(name: &str, default: &'static str) -> Option<&'static str> {
     let is_empty_in_kafka = || kafka_key(name).is_some_and(|key| key.default == Some(""));
     let unset = (default.is_empty() && !is_empty_in_kafka()) || COARSER.iter().any(|(fine, _)| *fine == name);
-    Some(default).filter(|_| !unset)
+    (!unset).then_some(default)
 }

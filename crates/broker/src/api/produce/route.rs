@@ -70,7 +70,7 @@ impl Route {
         let uploads = match &ctx.role {
             Role::Single | Role::Resigned => return None,
             // Without a response, the replica could not tell when it is safe to close the object's number.
-            Role::Replica(route) => Some(&route.uploads).filter(|_| request.acks != 0),
+            Role::Replica(route) => (request.acks != 0).then_some(&route.uploads),
             // For all other forwarded requests, the replica has already chosen the path.
             Role::Leader(uploads) => {
                 uploads.as_ref().filter(|_| session.replica_id().is_none() || request.acks == 0)

@@ -190,8 +190,10 @@ mod tests {
 
     #[test]
     fn s_156_the_proxy_depends_on_the_scheme_and_the_host() {
-        let variables =
-            Matcher::builder().https("http://a:p%40ss%2Fw@proxy:3128").no("other, corp.example").build();
+        let variables = Matcher::builder()
+            .https("http://a:p%40ss%2Fw@proxy:3128")
+            .no("other, corp.example")
+            .build_lossy();
         let proxy_for = |url: &str| proxy(&url.parse().unwrap(), &variables).unwrap();
         let found = proxy_for("https://idp.example/keys").unwrap();
         assert_eq!((found.host(), found.port()), ("proxy", 3128));
