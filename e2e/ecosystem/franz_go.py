@@ -5,7 +5,7 @@ from harness.packages import go_module
 
 
 def exercise(run):
-    package = go_module("github.com/twmb/franz-go@v1.22.3") / "pkg/kgo"
+    package = go_module("github.com/twmb/franz-go@v1.22.6") / "pkg/kgo"
     go_suite.build(run, package)
     # franz-go's own CI raises this limit too.
     broker = run.start_broker({"group.share.delivery.count.limit": 10})

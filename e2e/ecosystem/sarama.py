@@ -32,7 +32,7 @@ def adapt(package):
 
 
 def exercise(run):
-    package = go_suite.editable_copy("sarama", "github.com/IBM/sarama@v1.62.0")
+    package = go_suite.editable_copy("sarama", "github.com/IBM/sarama@v1.63.0")
     adapt(package)
     go_suite.build(run, package, "-tags=functional")
     broker = run.start_broker({"auto.create.topics.enable": "false"})

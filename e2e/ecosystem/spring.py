@@ -4,7 +4,7 @@ from harness import client
 from harness.checks import check, exactly_once
 from harness.packages import SLF4J_2_BINDING, compile_java, java, maven
 
-ARTIFACTS = ["org.springframework.kafka:spring-kafka:4.2.0", SLF4J_2_BINDING]
+ARTIFACTS = ["org.springframework.kafka:spring-kafka:4.2.1", SLF4J_2_BINDING]
 
 
 def verify(run, broker, class_path, protocol):

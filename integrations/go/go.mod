@@ -1,3 +1,3 @@
 module ottlatest
 
-go 1.24
+go 1.27.0

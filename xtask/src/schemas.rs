@@ -26,12 +26,12 @@ pub(crate) enum Schemas {
         #[arg(required = true)]
         from: Vec<PathBuf>,
     },
-    /// Have Apache Kafka's own classes read and write again every golden frame and sample of the wire tests (Java 17).
+    /// Have Apache Kafka's own classes read and write again every golden frame and sample of the wire tests (Java).
     Judge {
         /// A kafka-clients jar.
         jar: PathBuf,
     },
-    /// Have Apache Kafka's own classes make the vectors of the wire tests, frames and their JSON, and compare (Java 17;
+    /// Have Apache Kafka's own classes make the vectors of the wire tests, frames and their JSON, and compare (Java;
     /// the classes come from Maven).
     Vectors {
         /// Keep what they make, instead of comparing.

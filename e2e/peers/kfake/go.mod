@@ -1,6 +1,6 @@
 module ottla.dev/kfake
 
-go 1.26.8
+go 1.27.0
 
 require github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 

@@ -1,7 +1,7 @@
 //! PEM certificates for one run: an authority, and the certificates of brokers and clients that it signs.
 
 use crate::files;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose};
 use std::path::{Path, PathBuf};
 
 /// A certificate authority whose key exists only in memory.
@@ -15,6 +15,8 @@ impl Authority {
     pub fn create(folder: &Path) -> Result<Authority, String> {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        // Python verifies strictly: an authority needs a key usage, and a leaf the identifier of its issuer's key.
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         // OpenSSL takes a certificate for self-signed if it has its issuer's name.
         params.distinguished_name.push(DnType::CommonName, "e2e authority");
         let key = KeyPair::generate().map_err(describe)?;
@@ -45,6 +47,7 @@ impl Authority {
         let hosts: Vec<String> = hosts.iter().map(ToString::to_string).collect();
         let mut params = CertificateParams::new(hosts).map_err(describe)?;
         params.distinguished_name.push(DnType::CommonName, common_name);
+        params.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate().map_err(describe)?;
         let certificate = params.signed_by(&key, &self.issuer).map_err(describe)?;
         let path = self.folder.join(file_name).display().to_string();

@@ -4,8 +4,8 @@
   <artifactId>e2e-frameworks-quarkus</artifactId>
   <version>1</version>
   <properties>
-    <quarkus.version>3.33.2</quarkus.version>
-    <maven.compiler.release>17</maven.compiler.release>
+    <quarkus.version>4.0.2.1</quarkus.version>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencyManagement>
@@ -30,7 +30,7 @@
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.14.0</version>
+        <version>3.16.0</version>
       </plugin>
       <plugin>
         <groupId>io.quarkus</groupId>

@@ -81,7 +81,7 @@ def preserves(written, read):
         else:
             values = list(value) if field.is_repeated else [value]
             if counterpart.is_repeated:
-                is_kept = len(values) == len(found) and all(map(same, values, found))
+                is_kept = len(values) == len(found) and all(map(same, values, found, strict=True))
             elif counterpart.has_presence and not read.HasField(counterpart.name):
                 is_kept = False
             else:
