@@ -9,7 +9,7 @@
       <dependency>
         <groupId>io.micronaut.platform</groupId>
         <artifactId>micronaut-platform</artifactId>
-        <version>5.2.11</version>
+        <version>4.10.8</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
