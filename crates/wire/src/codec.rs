@@ -175,7 +175,7 @@ pub(crate) fn encode_stream(
         Compression::Lz4 => {
             let mut out = FrameEncoder::with_frame_info(lz4_format(), into);
             let copied = io::copy(from, &mut out)?;
-            out.finish()?;
+            finish_lz4(out)?;
             Ok(copied)
         }
         Compression::Zstd => {
@@ -268,6 +268,12 @@ fn lz4_format() -> FrameInfo {
 fn compress_lz4(plain: &[u8]) -> io::Result<Vec<u8>> {
     let mut out = FrameEncoder::with_frame_info(lz4_format(), Vec::new());
     out.write_all(plain)?;
+    finish_lz4(out)
+}
+
+/// Without the flush, a frame of one block would get eight bytes for its content size, which Kafka leaves out.
+fn finish_lz4<W: Write>(mut out: FrameEncoder<W>) -> io::Result<W> {
+    out.flush()?;
     out.finish().map_err(io::Error::from)
 }
 

@@ -31,6 +31,8 @@ pub(super) fn connect(bucket: &str, settings: &Settings<'_>) -> io::Result<Conne
         builder = builder.with_config(key, value);
     }
     builder = builder.with_config(Key::Client(ClientConfigKey::Timeout), LIBRARY_TIMEOUT);
+    // Batches belong to the JSON API. All other requests, and the error codes that we tell apart, are the XML API's.
+    builder = builder.with_disable_bulk_delete(true);
     let configured = settings.variable("GOOGLE_BASE_URL").or(settings.variable("STORAGE_EMULATOR_HOST"));
     if let Some(url) = settings.endpoint_or(configured)? {
         builder = builder.with_base_url(url.as_str().trim_end_matches('/'));
