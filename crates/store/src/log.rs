@@ -116,7 +116,6 @@ impl Log {
         open.content.push(&self.head, batch);
         open.entries += 1;
         let end = LogPosition(open.end());
-        state.pairing.note_entry(position.0..end.0, core.durable());
         if batch.is_none() {
             core.note_reference(record);
         }

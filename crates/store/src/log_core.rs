@@ -2,7 +2,7 @@
 //!
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
 //! `caller.rs` lets other threads do that while the log is idle, `in_flight.rs` orders what the store has finished,
-//! `content.rs` and `assembler.rs` copy large batches outside the locks, `pairing.rs` lets full batches share a sync,
+//! `content.rs` and `assembler.rs` copy large batches outside the locks, `pairing.rs` lets two requests share a sync,
 //! `maintenance.rs`, `bucket_work.rs`, `bundle_work.rs` and `history_work.rs` do the background work.
 
 mod assembler;
@@ -223,7 +223,10 @@ impl LogCore {
     }
 
     fn kick_and_unlock(&self, mut state: MutexGuard<'_, State>) {
-        state.kicked |= state.open.is_some();
+        if let Some(group) = state.open.as_ref().map(OpenGroup::positions) {
+            state.kicked = true;
+            state.pairing.note_kick(group);
+        }
         let wakes_writer = state.open.is_some() && state.writer_waits && !state.callers.is_writing;
         // The wake-up is a system call, and the state machine needs this lock for each record.
         drop(state);

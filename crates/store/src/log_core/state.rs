@@ -16,6 +16,7 @@ use crate::free::FreeTarget;
 use crate::group_store::{GroupSlot, GroupStore};
 use ottla_disk_format::GROUP_HEADER;
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// A group that takes entries, or waits for the writer.
@@ -43,6 +44,10 @@ impl OpenGroup {
     pub(crate) fn end(&self) -> u64 {
         self.position + self.content.len() as u64
     }
+
+    pub(super) fn positions(&self) -> Range<u64> {
+        self.position..self.end()
+    }
 }
 
 /// Targets that are freed once the log is durable up to a position.
@@ -66,7 +71,7 @@ pub(crate) struct State {
     /// The writer thread waits for work.
     pub(crate) writer_waits: bool,
     pub(crate) callers: Callers,
-    pub(crate) pairing: Pairing,
+    pub(super) pairing: Pairing,
     /// Number of threads that wait for progress.
     pub(crate) waiters: usize,
     /// Threads should end.

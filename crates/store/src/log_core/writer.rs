@@ -101,13 +101,12 @@ impl LogCore {
         (!delay.is_zero()).then_some(delay)
     }
 
-    /// On a disk: how long the open group waits for a second record.
+    /// On a disk: how long the open group waits for a second request.
     fn pairing_delay(&self, state: &mut State) -> Option<Duration> {
         let is_next = state.kicked && state.closed.is_empty() && !state.stop && !state.callers.is_writing;
-        let open = state.open.as_ref().filter(|_| is_next && self.syncs_to_a_disk())?;
-        let entries = open.position + GROUP_HEADER as u64..open.end();
-        let delay = state.pairing.delay(entries, Instant::now())?;
-        // A caller would write each batch by itself.
+        let group = state.open.as_ref().filter(|_| is_next && self.syncs_to_a_disk())?.positions();
+        let delay = state.pairing.delay(group, Instant::now())?;
+        // A caller would write each request by itself.
         state.callers.solitary_groups = 0;
         Some(delay)
     }
