@@ -1,4 +1,4 @@
-//! The dialect of java.util.regex in JDK 17 (S-58).
+//! The dialect of java.util.regex in JDK 25 (S-58).
 //!
 //! These constructs are refused, because the engine lacks them or would match them in another way:
 //!
