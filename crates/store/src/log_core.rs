@@ -45,6 +45,8 @@ use state::PendingFree;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
+const SMALL_COMMIT_BYTES: u64 = 4 << 10;
+
 /// The stores of a log, and the identity that their contents carry.
 pub(crate) struct Storage {
     pub(crate) identity: Identity,
@@ -225,6 +227,10 @@ impl LogCore {
     fn kick_and_unlock(&self, mut state: MutexGuard<'_, State>) {
         if let Some(group) = state.open.as_ref().map(OpenGroup::positions) {
             state.kicked = true;
+            let begin = std::mem::replace(&mut state.kicked_end, group.end).max(group.start);
+            if (1..SMALL_COMMIT_BYTES).contains(&group.end.saturating_sub(begin)) {
+                self.stats.small_commits.fetch_add(1, Ordering::Relaxed);
+            }
             state.pairing.note_kick(group);
         }
         let wakes_writer = state.open.is_some() && state.writer_waits && !state.callers.is_writing;

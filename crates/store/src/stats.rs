@@ -100,6 +100,8 @@ pub struct LogStats {
     pub group_records: Histogram,
     /// Nanoseconds that each sync of a segment took.
     pub syncs: Histogram,
+    /// Kicks for which less than a block was appended.
+    pub(crate) small_commits: AtomicU64,
 }
 
 impl LogStats {
@@ -108,6 +110,7 @@ impl LogStats {
             group_bytes: Histogram::new(SIZES),
             group_records: Histogram::new(COUNTS),
             syncs: Histogram::new(DURATIONS),
+            small_commits: AtomicU64::new(0),
         }
     }
 }

@@ -68,6 +68,8 @@ pub(crate) struct State {
     pub(crate) next: u64,
     /// The host wants the open group written.
     pub(crate) kicked: bool,
+    /// The end of the log at the last kick.
+    pub(super) kicked_end: u64,
     /// The writer thread waits for work.
     pub(crate) writer_waits: bool,
     pub(crate) callers: Callers,

@@ -10,6 +10,7 @@ use ottla_disk_format::align_up;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
+use std::sync::atomic::Ordering;
 
 /// Zeros are written in pieces of at most this size.
 pub(super) const PIECE: u64 = 1 << 20;
@@ -24,6 +25,8 @@ const AHEAD: Range<u64> = PIECE..8 * PIECE;
 /// Above this average size of groups no zeros are written. Extending the file adds a commit of the file system's
 /// journal to each sync, which is about this many bytes. Larger groups would pay more for their zeros than they save.
 pub(super) const LARGE_GROUP: u64 = 16 << 10;
+/// The same limit while most groups hold a small commit, whose latency matters more than bandwidth.
+const LARGE_GROUP_WITH_SMALL_COMMITS: u64 = 100 << 10;
 /// While no zeros are written: bytes of log after which the average size is computed again.
 const LOOK: u64 = 8 * PIECE;
 
@@ -78,10 +81,36 @@ pub(super) struct Reserver {
     /// How far ahead of the writer zeros are written now.
     ahead: u64,
     zeros: Option<Buffer>,
-    /// Number and bytes of the written groups when their average size was last computed.
-    counted: (u64, u64),
-    /// That average, in bytes.
-    average_group: u64,
+    /// What had been written when the traffic was last measured.
+    counted: Traffic,
+    /// What was written between the last two measurements.
+    recent: Traffic,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Traffic {
+    groups: u64,
+    bytes: u64,
+    small_commits: u64,
+}
+
+impl Traffic {
+    fn since(self, earlier: Traffic) -> Traffic {
+        Traffic {
+            groups: self.groups - earlier.groups,
+            bytes: self.bytes - earlier.bytes,
+            small_commits: self.small_commits - earlier.small_commits,
+        }
+    }
+
+    fn average_group(self) -> u64 {
+        self.bytes.checked_div(self.groups).unwrap_or(0)
+    }
+
+    fn needs_zeros(self) -> bool {
+        let has_small_commits = 2 * self.small_commits > self.groups;
+        self.average_group() <= if has_small_commits { LARGE_GROUP_WITH_SMALL_COMMITS } else { LARGE_GROUP }
+    }
 }
 
 impl Reserver {
@@ -91,8 +120,8 @@ impl Reserver {
             filled: BTreeMap::new(),
             ahead: AHEAD.start,
             zeros: None,
-            counted: (0, 0),
-            average_group: 0,
+            counted: Traffic::default(),
+            recent: Traffic::default(),
         }
     }
 
@@ -108,7 +137,7 @@ impl Reserver {
         store.files.trim_spares().map_err(|error| failure(0, "removing a spare of", error))?;
         if self.zero_fill {
             self.measure_groups(store);
-            if self.average_group <= LARGE_GROUP && self.fill(store, log)? {
+            if self.recent.needs_zeros() && self.fill(store, log)? {
                 return Ok(MaintenanceStep::Done);
             }
         }
@@ -184,14 +213,13 @@ impl Reserver {
         }
     }
 
-    /// Computes the average size of the groups that were written since the last time.
+    /// Measures the groups that were written since the last time.
     fn measure_groups(&mut self, store: &SegmentStore) {
         let sizes = store.stats.group_bytes.view();
-        let counted = (sizes.count(), sizes.sum);
-        let groups = counted.0 - self.counted.0;
-        let bytes = counted.1 - self.counted.1;
-        if let Some(average) = bytes.checked_div(groups) {
-            self.average_group = average;
+        let small_commits = store.stats.small_commits.load(Ordering::Relaxed);
+        let counted = Traffic { groups: sizes.count(), bytes: sizes.sum, small_commits };
+        if counted.groups > self.counted.groups {
+            self.recent = counted.since(self.counted);
             self.counted = counted;
         }
     }
@@ -219,7 +247,7 @@ impl Reserver {
             if filled < end {
                 self.ahead = (self.ahead * 2).min(AHEAD.end);
             }
-            let is_whole = self.average_group <= SMALL_GROUP;
+            let is_whole = self.recent.average_group() <= SMALL_GROUP;
             let len = if is_whole { PIECE } else { (self.ahead / PIECES_AHEAD).min(PIECE) };
             return Ok(claim(store, filled.max(align_up(log.end())), len, limit));
         }
@@ -252,7 +280,7 @@ impl Reserver {
         if !self.zero_fill {
             return due;
         }
-        if self.average_group > LARGE_GROUP {
+        if !self.recent.needs_zeros() {
             return due.min(end + LOOK);
         }
         let ahead = self.filled.iter().map(|(number, size)| geometry.start_of(*number) + size).max();
@@ -310,4 +338,23 @@ fn sync_behind(store: &SegmentStore, log: &dyn LogProgress) -> Result<u64, LogFa
     let whole = durable / SYNC_INTERVAL * SYNC_INTERVAL;
     store.sync_up_to(whole.max(geometry.start_of(geometry.replay_segment(durable))))?;
     Ok(whole + SYNC_INTERVAL)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_moderate_load_gets_zeros_only_while_most_groups_hold_a_small_commit() {
+        let traffic = |kibibytes: u64, small_commits| Traffic {
+            groups: 100,
+            bytes: (100 * kibibytes) << 10,
+            small_commits,
+        };
+        assert!(traffic(8, 0).needs_zeros());
+        assert!(!traffic(30, 0).needs_zeros());
+        assert!(!traffic(30, 30).needs_zeros(), "a trickle");
+        assert!(traffic(30, 90).needs_zeros());
+        assert!(!traffic(400, 90).needs_zeros());
+    }
 }
