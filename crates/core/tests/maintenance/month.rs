@@ -287,7 +287,8 @@ const ORDINARY: Case = Case {
 #[ignore = "needs an optimized build"]
 fn ordinary_batches_with_one_retention() {
     let (adopting, _) = Case { topics: MOSTLY_ONE_RETENTION, ..ORDINARY }.compare_with_copying();
-    assert!(adopting < 1.6);
+    // The tenth with other retentions is copied, which takes a read and a write.
+    assert!(adopting < 1.7);
 }
 
 /// These batches would not die together, so they are copied. Trying to adopt them must cost next to nothing.
