@@ -14,8 +14,8 @@ const METHOD: &str = "The data lies in ext4 on a loop device that is limited to 
     files are evicted from the page cache. The mix has 25 topics of 12 partitions with Zipf rates and two retentions. Each \
     has a Java or a librdkafka producer; half use lz4, two thirds have keys, two use transactions, and one topic is \
     compacted. Retention is checked every five minutes, as by default, so only the default size of the load \
-    includes that. Its latency is that of a group that tails. Small commits are single records of a further producer: \
-    beside the moderate load, and after the mix. A deletion removes `--megabytes`, with cold caches. An aged volume \
+    includes that. Its latency is that of a group that tails. Small commits are single records of a further producer, \
+    beside the moderate load or the mix. A deletion removes `--megabytes`, with cold caches. An aged volume \
     has been filled to four fifths three times, by two topics with different retentions. Bytes are those of the \
     records' values.";
 

@@ -105,6 +105,7 @@ use ottla_types::record::LogRecord;
 use ottla_types::{LogPosition, Millis};
 use shared_shard::SharedShard;
 use std::sync::Arc;
+pub(crate) use submission::BatchSender;
 use submission::{LateSubmission, ProduceSubmission, Submission, Submitted};
 use tokio::sync::oneshot;
 use witness_feed::WitnessPoll;
@@ -274,17 +275,17 @@ impl Host {
     /// # Errors
     /// The host is gone, or the log refuses a record.
     pub async fn produce(&self, produce: Produce) -> Result<Result<ProduceOutcome, NoRoom>, HostError> {
-        self.produce_behind(produce, None).await
+        self.produce_from(produce, BatchSender::default()).await
     }
 
-    /// As [`Host::produce`], for a connection that may have `unproven` duplicates.
-    pub(crate) async fn produce_behind(
+    /// As [`Host::produce`], for the request of a client.
+    pub(crate) async fn produce_from(
         &self,
         produce: Produce,
-        unproven: Option<Arc<UnprovenDuplicates>>,
+        sender: BatchSender,
     ) -> Result<Result<ProduceOutcome, NoRoom>, HostError> {
         let (caller, outcome) = oneshot::channel();
-        let submission = ProduceSubmission { produce, caller, unproven, sequel: None, traced: self.asked() };
+        let submission = ProduceSubmission { produce, caller, sender, sequel: None, traced: self.asked() };
         self.send(Message::Produce(Box::new(submission)))?;
         outcome.await.map_err(|_| HostError::Gone)?
     }
@@ -298,7 +299,8 @@ impl Host {
         let (caller, reply) = oneshot::channel();
         let sequel: Option<Box<dyn Submission>> = Some(Box::new(Submitted { command, caller }));
         let (caller, outcome) = oneshot::channel();
-        let submission = ProduceSubmission { produce, caller, unproven: None, sequel, traced: None };
+        let submission =
+            ProduceSubmission { produce, caller, sender: BatchSender::default(), sequel, traced: None };
         self.send(Message::Produce(Box::new(submission)))?;
         let Ok(outcome) = outcome.await.map_err(|_| HostError::Gone)?? else { return Ok(Err(NoRoom)) };
         Ok(Ok((outcome, reply.await.map_err(|_| HostError::Gone)??)))

@@ -69,7 +69,7 @@ pub use group_store::SpaceLevel;
 pub use history_reader::{HistoryReader, NeededStorage, UnfinishedCopy};
 pub use import::BucketImport;
 pub use log::{EntryRange, Log};
-pub use log_core::{Assembler, CallerWriter};
+pub use log_core::{Assembler, CallerWriter, Kick};
 #[cfg(unix)]
 pub use medium::DiskMedium;
 pub use medium::{FreeingPermit, Medium, MediumFile, MemoryMedium, ReadMode, RemovedFile};

@@ -229,7 +229,7 @@ impl Log {
     /// later entries go into the next group.
     pub fn drive_seal(&mut self) {
         let mut state = self.core.lock();
-        if state.closed.is_empty() && std::mem::take(&mut state.kicked) {
+        if state.closed.is_empty() && state.kicked.take().is_some() {
             state.close_group(&*self.core.store);
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
 //! `caller.rs` lets other threads do that while the log is idle, `in_flight.rs` orders what the store has finished,
-//! `content.rs` and `assembler.rs` copy large batches outside the locks, `pairing.rs` lets two requests share a sync,
+//! `content.rs` and `assembler.rs` copy large batches outside the locks, `spacing.rs` lets requests share a sync,
 //! `maintenance.rs`, `bucket_work.rs`, `bundle_work.rs` and `history_work.rs` do the background work.
 
 mod assembler;
@@ -13,13 +13,14 @@ mod content;
 mod history_work;
 mod in_flight;
 mod maintenance;
-mod pairing;
+mod spacing;
 mod state;
 mod writer;
 
 pub use assembler::Assembler;
 pub use caller::CallerWriter;
 pub(crate) use maintenance::Maintenance;
+pub use spacing::Kick;
 pub(crate) use state::{OpenGroup, State};
 pub(crate) use writer::GroupChain;
 
@@ -221,19 +222,21 @@ impl LogCore {
 
     /// Asks for the open group to be written.
     pub(crate) fn kick(&self) {
-        self.kick_and_unlock(self.lock());
+        self.kick_and_unlock(self.lock(), Kick::Urgent);
     }
 
-    fn kick_and_unlock(&self, mut state: MutexGuard<'_, State>) {
-        if let Some(group) = state.open.as_ref().map(OpenGroup::positions) {
-            state.kicked = true;
+    fn kick_and_unlock(&self, mut state: MutexGuard<'_, State>, kick: Kick) {
+        if let Some(group) = state.open.as_ref().map(|open| open.position..open.end()) {
+            state.kicked = state.kicked.max(Some(kick));
             let begin = std::mem::replace(&mut state.kicked_end, group.end).max(group.start);
-            if (1..SMALL_COMMIT_BYTES).contains(&group.end.saturating_sub(begin)) {
+            if kick == Kick::Urgent && (1..SMALL_COMMIT_BYTES).contains(&group.end.saturating_sub(begin)) {
                 self.stats.small_commits.fetch_add(1, Ordering::Relaxed);
             }
-            state.pairing.note_kick(group);
         }
-        let wakes_writer = state.open.is_some() && state.writer_waits && !state.callers.is_writing;
+        // The writer has set its timer for a group that keeps waiting.
+        let keeps_waiting = state.writer_is_spacing && self.spacing_delay(&state).is_some();
+        let wakes_writer =
+            state.open.is_some() && state.writer_waits && !state.callers.is_writing && !keeps_waiting;
         // The wake-up is a system call, and the state machine needs this lock for each record.
         drop(state);
         if wakes_writer {

@@ -100,7 +100,7 @@ pub struct LogStats {
     pub group_records: Histogram,
     /// Nanoseconds that each sync of a segment took.
     pub syncs: Histogram,
-    /// Kicks for which less than a block was appended.
+    /// Urgent kicks for which less than a block was appended.
     pub(crate) small_commits: AtomicU64,
 }
 

@@ -68,12 +68,10 @@ impl Setup {
             |duration: Duration| finished(&java.ask(&duration.as_millis().to_string(), "done ", LIMIT)?);
         run(period.max(Duration::from_secs(30)))?;
         let mut sample = self.count(|| run(period * MIX_PERIODS))?;
+        self.time_small_commits(&mut sample)?;
         if librdkafka.guard.child().try_wait().is_ok_and(|status| status.is_some()) {
             return Err("a producer of librdkafka has failed".to_owned());
         }
-        drop((java, librdkafka));
-        self.await_idle()?;
-        self.time_small_commits(&mut sample)?;
         Ok(sample)
     }
 

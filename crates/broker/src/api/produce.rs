@@ -24,9 +24,10 @@ use super::common::rewinds;
 use super::common::subject::{Partition, Reason};
 use crate::api::{AnswerError, OnReplica, Outcome};
 use crate::context::{Context, to_topic_id};
-use crate::host::{BatchRule, NoRoom, ProduceOutcome, SequencePlace};
+use crate::host::{BatchRule, BatchSender, NoRoom, ProduceOutcome, SequencePlace};
 use crate::limits::largest_batch_in;
 use crate::limits::placeholder::is_placeholder;
+use crate::peers::window::ProduceInFlight;
 use crate::quota::{self, QuotaKind};
 use crate::security::authorizer::{Resource, Rights};
 use crate::session::Session;
@@ -184,6 +185,12 @@ fn record_bytes(ctx: &Context, request: &ProduceRequest, is_by_reference: bool) 
     bytes as f64
 }
 
+fn count_in_flight(ctx: &Context, session: &Session, request: &ProduceRequest) -> ProduceInFlight {
+    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    let bytes = partitions.flat_map(|one| &one.records).map(Records::len).sum();
+    ProduceInFlight::begin(session.produce_window(), bytes, ctx.limits.max_pipelined)
+}
+
 async fn respond(
     ctx: &Context,
     session: &Session,
@@ -191,6 +198,10 @@ async fn respond(
     checks: BatchChecks,
 ) -> Result<ProduceResponse, AnswerError> {
     let mut route = Route::choose(ctx, session, &request);
+    let in_flight = route.is_none().then(|| count_in_flight(ctx, session, &request));
+    // The commit of a transaction may be waiting for any of its batches.
+    let is_streaming =
+        request.transactional_id.is_none() && in_flight.as_ref().is_some_and(|one| one.is_streaming);
     let order = schedule::wait_for_earlier(session).await;
     let (slots, mut batches) = checks.check_all(ctx, session, &request).await?;
     let topics: Vec<TopicHead> = request.topic_data.into_iter().map(TopicHead::from).collect();
@@ -199,7 +210,7 @@ async fn respond(
         None => Precedence::Lock(order),
     });
     let mut waiter = route.as_ref().and_then(|route| route.waiter);
-    let mut submit = pin!(checks.submit(ctx, session, batches));
+    let mut submit = pin!(checks.submit(ctx, session, batches, is_streaming));
     let submitted = poll_fn(|cx| {
         // The first poll submits the command.
         let polled = submit.as_mut().poll(cx);
@@ -400,6 +411,7 @@ impl BatchChecks {
         ctx: &Context,
         session: &Session,
         batches: Vec<ProduceBatch>,
+        is_streaming: bool,
     ) -> Result<SubmitOutcome, AnswerError> {
         let count = batches.len();
         if count == 0 {
@@ -411,7 +423,7 @@ impl BatchChecks {
         let unproven = may_be_late.then(|| Arc::clone(session.unproven_duplicates()));
         let observed = TransactionalBatches::of(ctx, &batches);
         let produce = Produce { is_internal: false, transactional_id, check, batches };
-        let outcome = ctx.host.produce_behind(produce, unproven).await?;
+        let outcome = ctx.host.produce_from(produce, BatchSender { unproven, is_streaming }).await?;
         let Ok(ProduceOutcome { results, mute }) = outcome else {
             let why = match self.is_by_reference {
                 true => "the leader is not accepting more data, or no longer accepts the batch's data object"

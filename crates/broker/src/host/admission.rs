@@ -140,8 +140,8 @@ impl Machine {
         if self.refused_batches.hold_back(now, &self.shard, &waiter.submission.produce) {
             return self.refuse(now, waiter);
         }
-        let ProduceSubmission { produce, unproven, .. } = &*waiter.submission;
-        if unproven.as_ref().is_some_and(|unproven| unproven.hold_back(&self.shard, produce)) {
+        let ProduceSubmission { produce, sender, .. } = &*waiter.submission;
+        if sender.unproven.as_ref().is_some_and(|unproven| unproven.hold_back(&self.shard, produce)) {
             return self.refuse(now, waiter);
         }
         let Waiter { submission, growth } = waiter;
@@ -157,13 +157,13 @@ impl Machine {
                 Duration::from_millis(mute.0.unsigned_abs()),
             );
         }
-        let ProduceSubmission { produce, caller, unproven, sequel, traced } = *submission;
+        let ProduceSubmission { produce, caller, sender, sequel, traced } = *submission;
         let ticket = Ticket::new(self.ticket());
         self.submit(
             now,
             produce.into_input(ticket),
             ticket.id(),
-            Pending::Produce(ticket, caller, mute, unproven),
+            Pending::Produce { ticket, caller, mute, sender },
             traced,
         );
         if let Some(sequel) = sequel.filter(|_| !self.has_failed()) {

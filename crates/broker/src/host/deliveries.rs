@@ -4,7 +4,7 @@ use super::submission::Pending;
 use super::watch::WaitList;
 use super::{Deliver, TraceNotes};
 use ottla_core::Reply;
-use ottla_store::Assembler;
+use ottla_store::{Assembler, Kick};
 
 /// Something to send when the log is durable to a position.
 pub(super) enum DelayedSend {
@@ -36,16 +36,15 @@ impl Deliveries {
         Deliveries { answers: Vec::new(), readers: Vec::new(), assembler }
     }
 
-    /// Takes all of them. The returned closure wakes the readers, sends the replies, and starts a log write if
-    /// `writes`.
-    pub(super) fn take(&mut self, writes: bool) -> impl FnOnce() + use<> {
+    /// Takes all of them. The returned closure wakes the readers, sends the replies, and gives the log its `kick`.
+    pub(super) fn take(&mut self, kick: Option<Kick>) -> impl FnOnce() + use<> {
         let empty = Deliveries::new(self.assembler.clone());
         let Deliveries { answers, readers, assembler } = std::mem::replace(self, empty);
         move || {
             readers.into_iter().for_each(WaitList::notify);
             answers.into_iter().for_each(DelayedSend::send);
-            if writes {
-                assembler.assemble_and_kick();
+            if let Some(kick) = kick {
+                assembler.assemble_and_kick(kick);
             }
         }
     }

@@ -4,6 +4,7 @@
 //! A producer does wait until the witness has confirmed them. If that takes half as long as a write, the write begins,
 //! so a slow witness costs a step at most that half.
 
+use ottla_store::Kick;
 use ottla_types::{LogPosition, Millis};
 
 /// Long enough for a small transaction, while bounding the delay for `read_uncommitted` consumers.
@@ -18,8 +19,8 @@ const AVERAGED_WRITES: i64 = 8;
 pub(super) struct Linger {
     /// The time and log end position of the first early reply since the log was last asked to write.
     start: Option<(Millis, LogPosition)>,
-    /// This turn has appended a record or held a reply that must not wait.
-    is_urgent: bool,
+    /// What the records and replies of this turn ask of the log, unless they can all linger.
+    kick: Option<Kick>,
     /// Since when the oldest of those replies has been waiting for the witness, if one is.
     unconfirmed_since: Option<Millis>,
     /// The write that is being timed: when it was asked for, and where it ends.
@@ -31,7 +32,9 @@ pub(super) struct Linger {
 impl Linger {
     pub(super) fn note_early_reply(&mut self, now: Millis, end: LogPosition) {
         let (_, start) = *self.start.get_or_insert((now, end));
-        self.is_urgent |= end.0 - start.0 >= MAX_BYTES;
+        if end.0 - start.0 >= MAX_BYTES {
+            self.request(Kick::Urgent);
+        }
     }
 
     /// `oldest` is the time of the first reply that still waits for the witness.
@@ -39,8 +42,8 @@ impl Linger {
         self.unconfirmed_since = oldest.zip(self.start).map(|(oldest, (start, _))| oldest.max(start));
     }
 
-    pub(super) fn note_urgency(&mut self) {
-        self.is_urgent = true;
+    pub(super) fn request(&mut self, kick: Kick) {
+        self.kick = self.kick.max(Some(kick));
     }
 
     pub(super) fn became_durable(&mut self, now: Millis, position: LogPosition) {
@@ -58,16 +61,18 @@ impl Linger {
         self.start.map(|(since, _)| since.after(MAX_TIME)).into_iter().chain(for_witness).min()
     }
 
-    /// Returns whether the log should write. `end` is its end, if that is not durable.
-    pub(super) fn end_turn(&mut self, now: Millis, end: Option<LogPosition>) -> bool {
-        let writes = self.is_urgent || self.deadline().is_none_or(|deadline| now >= deadline);
-        if writes {
-            self.start = None;
-            self.is_urgent = false;
-            self.unconfirmed_since = None;
-            self.timed_write = self.timed_write.or(end.map(|end| (now, end)));
+    /// Returns the kick for the log, if it should write. `end` is its end, if that is not durable.
+    pub(super) fn end_turn(&mut self, now: Millis, end: Option<LogPosition>) -> Option<Kick> {
+        match self.deadline() {
+            None => self.request(Kick::Shareable),
+            Some(deadline) if now >= deadline => self.request(Kick::Urgent),
+            Some(_) => {}
         }
-        writes
+        let kick = self.kick.take()?;
+        self.start = None;
+        self.unconfirmed_since = None;
+        self.timed_write = self.timed_write.or(end.map(|end| (now, end)));
+        Some(kick)
     }
 }
 
@@ -77,29 +82,30 @@ mod tests {
 
     fn lingering() -> Linger {
         let mut linger = Linger::default();
-        assert!(linger.end_turn(Millis(0), None));
+        assert_eq!(linger.end_turn(Millis(0), None), Some(Kick::Shareable));
         linger.note_early_reply(Millis(0), LogPosition(100));
         linger.note_early_reply(Millis(40), LogPosition(200));
-        assert!(!linger.end_turn(Millis(49), None));
+        assert_eq!(linger.end_turn(Millis(49), None), None);
         linger
     }
 
     #[test]
     fn early_steps_are_written_when_they_are_old_or_large_or_somebody_waits() {
-        assert!(lingering().end_turn(MAX_TIME, None));
+        assert_eq!(lingering().end_turn(MAX_TIME, None), Some(Kick::Urgent));
         let mut linger = lingering();
         linger.note_early_reply(Millis(49), LogPosition(100 + MAX_BYTES));
-        assert!(linger.end_turn(Millis(49), None));
+        assert_eq!(linger.end_turn(Millis(49), None), Some(Kick::Urgent));
         let mut linger = lingering();
-        linger.note_urgency();
-        assert!(linger.end_turn(Millis(49), None));
+        linger.request(Kick::Urgent);
+        linger.request(Kick::Shareable);
+        assert_eq!(linger.end_turn(Millis(49), None), Some(Kick::Urgent));
         assert_eq!(linger.deadline(), None);
     }
 
     #[test]
     fn a_step_waits_for_its_witness_half_as_long_as_a_write_takes() {
         let mut linger = Linger::default();
-        assert!(linger.end_turn(Millis(0), Some(LogPosition(50))));
+        assert!(linger.end_turn(Millis(0), Some(LogPosition(50))).is_some());
         linger.became_durable(Millis(6), LogPosition(50));
         linger.note_early_reply(Millis(10), LogPosition(100));
         linger.note_confirmations(Some(Millis(10)));

@@ -21,7 +21,7 @@ use super::rewrite::Rewriter;
 use super::shared_shard::OwnedShard;
 use super::snapshots::Snapshots;
 use super::space::Space;
-use super::submission::Pending;
+use super::submission::{BatchSender, Pending};
 use super::tail::Throttle;
 use super::waiting::WaitingProduces;
 use super::witness_feed::WitnessFeed;
@@ -32,7 +32,7 @@ use ottla_core::config::Settings;
 use ottla_core::transactions::{TransactionCommand, WitnessCommand};
 use ottla_core::{Effect, Effects, Input, Reply, Shard, TicketId};
 use ottla_store::stalls::StallTimer;
-use ottla_store::{AppendError, Callbacks, Log, OpenError, OpenLog, Options, RecoveryReport};
+use ottla_store::{AppendError, Callbacks, Kick, Log, OpenError, OpenLog, Options, RecoveryReport};
 use ottla_types::record::{CatalogRecord, ClusterCreated, LogRecord, PartitionRecord};
 use ottla_types::{LogPosition, Millis};
 use std::collections::{BTreeMap, VecDeque};
@@ -276,7 +276,7 @@ impl Machine {
         }
         self.durable = self.log.durable();
         self.release();
-        self.deliveries.take(true)();
+        self.deliveries.take(Some(Kick::Urgent))();
     }
 
     /// Sets how far the wall clock is ahead of the time passed to each turn.
@@ -332,7 +332,7 @@ impl Machine {
         });
         // The end of the last record that the read may see.
         let (needed, stamp) = match scope {
-            ReadScope::All => return self.hold(send),
+            ReadScope::All => return self.hold(send, Kick::Urgent),
             ReadScope::Catalog => (self.catalog_end, self.log.reply_position_for(self.catalog_end)),
             ReadScope::Bounds => {
                 let needed = self.catalog_end.max(self.log_start_end);
@@ -341,7 +341,7 @@ impl Machine {
             ReadScope::Nothing => (LogPosition(0), self.log.reply_position()),
         };
         if stamp > self.durable {
-            self.linger.note_urgency();
+            self.linger.request(Kick::Urgent);
         }
         match self.log.next_check().filter(|_| needed <= self.durable) {
             _ if stamp <= self.durable => self.deliveries.answers.push(send),
@@ -407,7 +407,7 @@ impl Machine {
         }
         self.effects = effects;
         if needs_write {
-            self.linger.note_urgency();
+            self.linger.request(Kick::Shareable);
         }
         if refused && !self.has_failed() {
             self.refused = true;
@@ -457,7 +457,8 @@ impl Machine {
     fn reply(&mut self, reply: Reply) {
         let Some((pending, traced)) = self.tickets.remove(&reply.ticket()) else { return };
         reach(&traced, Stage::Judged);
-        if let Pending::Produce(ticket, _, _, Some(unproven)) = &pending
+        if let Pending::Produce { ticket, sender: BatchSender { unproven: Some(unproven), .. }, .. } =
+            &pending
             && let Some(results) = ticket.peek(&reply)
         {
             unproven.note(results);
@@ -467,7 +468,8 @@ impl Machine {
             self.linger.note_early_reply(self.last_turn, stamp);
             return self.witness.hold(self.last_turn, stamp, DelayedSend::Reply(pending, reply, traced));
         }
-        self.hold(DelayedSend::Reply(pending, reply, traced));
+        let kick = pending.kick();
+        self.hold(DelayedSend::Reply(pending, reply, traced), kick);
     }
 
     /// While this is false, early replies wait like any other, which slows their producers down (T-305).
@@ -477,12 +479,12 @@ impl Machine {
     }
 
     /// Sends a reply once the log is durable up to its current end, which may be immediately.
-    fn hold(&mut self, held: DelayedSend) {
+    fn hold(&mut self, held: DelayedSend, kick: Kick) {
         let stamp = self.log.reply_position();
         if stamp <= self.durable {
             self.deliveries.answers.push(held);
         } else {
-            self.linger.note_urgency();
+            self.linger.request(kick);
             self.held.push_back((stamp, held));
         }
     }

@@ -5,6 +5,7 @@ use super::{HostError, NoRoom, ProduceOutcome, TraceNotes, reach};
 use crate::observe::trace::Stage;
 use ottla_core::partitions::{Produce, ProduceReply};
 use ottla_core::{Command, Input, Reply, Shard, Ticket, TicketId};
+use ottla_store::Kick;
 use ottla_types::Millis;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -70,12 +71,20 @@ pub(super) type ProduceCaller = oneshot::Sender<ProduceAnswer>;
 /// The outcome of a Produce, unless it was not admitted or got no reply.
 pub(super) type ProduceAnswer = Result<Result<ProduceOutcome, NoRoom>, HostError>;
 
+/// What is known of the connection that has sent a Produce.
+#[derive(Default)]
+pub(crate) struct BatchSender {
+    /// Its unproven duplicates, if this request's batches could be mistaken for duplicates.
+    pub(crate) unproven: Option<Arc<UnprovenDuplicates>>,
+    /// The client keeps sending without waiting for the response.
+    pub(crate) is_streaming: bool,
+}
+
 /// A Produce with the caller that awaits its outcome.
 pub(super) struct ProduceSubmission {
     pub(super) produce: Produce,
     pub(super) caller: ProduceCaller,
-    /// The connection's unproven duplicates, if this request's batches could be mistaken for duplicates.
-    pub(super) unproven: Option<Arc<UnprovenDuplicates>>,
+    pub(super) sender: BatchSender,
     /// A command that directly follows the Produce, unless that is not admitted.
     pub(super) sequel: Option<Box<dyn Submission>>,
     pub(super) traced: TraceNotes,
@@ -86,16 +95,24 @@ pub(super) enum Pending {
     /// The caller of a command that carries no data.
     Command(Box<dyn Caller>),
     /// The caller of a Produce, and how long to mute its connection.
-    Produce(Ticket<ProduceReply>, ProduceCaller, Millis, Option<Arc<UnprovenDuplicates>>),
+    Produce { ticket: Ticket<ProduceReply>, caller: ProduceCaller, mute: Millis, sender: BatchSender },
 }
 
 impl Pending {
+    /// How soon the caller needs the write that its reply waits for.
+    pub(super) fn kick(&self) -> Kick {
+        match self {
+            Pending::Produce { sender, .. } if sender.is_streaming => Kick::Shareable,
+            _ => Kick::Urgent,
+        }
+    }
+
     /// Sends the reply, which is durable or early.
     pub(super) fn send(self, reply: Reply, traced: &TraceNotes) {
         reach(traced, Stage::Durable);
         match self {
             Pending::Command(caller) => caller.send(reply),
-            Pending::Produce(ticket, caller, mute, _) => {
+            Pending::Produce { ticket, caller, mute, .. } => {
                 if let Ok(results) = ticket.open(reply) {
                     // A caller that is gone needs no reply.
                     let _ = caller.send(Ok(Ok(ProduceOutcome { results, mute })));
@@ -108,7 +125,7 @@ impl Pending {
     pub(super) fn refuse(self) {
         match self {
             Pending::Command(caller) => caller.fail(HostError::RecordRefused),
-            Pending::Produce(_, caller, ..) => drop(caller.send(Err(HostError::RecordRefused))),
+            Pending::Produce { caller, .. } => drop(caller.send(Err(HostError::RecordRefused))),
         }
     }
 }

@@ -78,8 +78,13 @@ mod tests {
             check: TransactionCheck::Add,
             batches: Vec::new(),
         };
-        let submission =
-            Box::new(ProduceSubmission { produce, caller, unproven: None, sequel: None, traced: None });
+        let submission = Box::new(ProduceSubmission {
+            produce,
+            caller,
+            sender: Default::default(),
+            sequel: None,
+            traced: None,
+        });
         (Waiter { submission, growth: Tail { bytes, batches: 1 } }, receiver)
     }
 

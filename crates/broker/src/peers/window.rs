@@ -5,7 +5,10 @@
 //! - Five are in flight, and never more. That is the limit of all idempotent producers.
 //! - Or each request follows a response at once. librdkafka has one batch of a partition in flight if it is idempotent.
 //!
-//! A wrong guess costs requests to the bucket or latency, and never changes an outcome.
+//! A disk responds so quickly that few windows fill. There, the question is whether a producer *streams*: it sends
+//! often, and at its own pace rather than in reaction to responses. Only its requests wait to share a sync.
+//!
+//! A wrong guess costs requests to the storage or latency, and never changes an outcome.
 
 use ottla_sync::Mutex;
 use std::sync::Arc;
@@ -21,6 +24,12 @@ const PROMPT_SERIES: usize = 3;
 const PAUSE: Duration = Duration::from_millis(30);
 /// How long a connection counts as limited after its window was last full.
 const LIMITED_TIME: Duration = Duration::from_secs(5);
+/// A streaming producer sends at least this often. Rarer requests cost a disk little, and their callers may be waiting.
+const STREAM_GAP: Duration = Duration::from_millis(20);
+/// A request that arrives within this time after a response may be a *reaction* to it.
+const REACTION_TIME: Duration = Duration::from_micros(1500);
+/// A stream has fewer reactions in a row. If it has many by chance, it also overlaps its requests more often than this.
+const REACTION_SERIES: usize = 16;
 
 /// How much a delay of its requests costs a client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +58,12 @@ pub(crate) struct ProduceWindow {
     /// The number of requests in a row that have overlapped no other.
     solitary_requests: usize,
     last_full: Option<Instant>,
+    /// The number of reactions in a row.
+    reactions: usize,
+    /// For how many more requests the connection counts as one that overlaps them.
+    overlap_credit: usize,
+    /// At the last request.
+    is_streaming: bool,
     /// At the last request.
     pub(super) urgency: Urgency,
     /// When a request was last chosen for a data object.
@@ -72,6 +87,7 @@ impl ProduceWindow {
         let is_prompt = self.last_response.is_some_and(|last| now <= last + turnaround);
         self.prompt_requests = if is_prompt { self.prompt_requests + 1 } else { 0 };
         self.prompt_peak = if is_prompt { self.prompt_peak.max(self.in_flight) } else { 0 };
+        self.is_streaming = self.judge_stream(now, max_pipelined);
         let has_paused = self.last_request.replace(now).is_some_and(|last| now >= last + PAUSE);
         let is_full = if self.is_wide {
             has_paused && self.prompt_requests >= PROMPT_SERIES.max(2 * self.prompt_peak)
@@ -86,6 +102,18 @@ impl ProduceWindow {
         } else {
             Urgency::None
         };
+    }
+
+    /// Call this for a request that already counts as in flight, before it becomes the last one.
+    fn judge_stream(&mut self, now: Instant, max_pipelined: usize) -> bool {
+        let is_reaction = self.last_response.is_some_and(|last| now < last + REACTION_TIME);
+        self.reactions = if is_reaction { self.reactions + 1 } else { 0 };
+        self.overlap_credit =
+            if self.in_flight > 1 { REACTION_SERIES } else { self.overlap_credit.saturating_sub(1) };
+        let is_frequent = self.last_request.is_some_and(|last| now < last + STREAM_GAP);
+        let awaits_responses = self.reactions >= if self.overlap_credit > 0 { REACTION_SERIES } else { 1 };
+        let window = if self.is_wide { max_pipelined } else { USUAL_WINDOW.min(max_pipelined) };
+        is_frequent && !awaits_responses && self.in_flight < window
     }
 
     pub(super) fn finish(&mut self, now: Instant) {
@@ -104,6 +132,7 @@ impl ProduceWindow {
 pub(crate) struct ProduceInFlight {
     window: Arc<Mutex<ProduceWindow>>,
     pub(crate) urgency: Urgency,
+    pub(crate) is_streaming: bool,
 }
 
 impl ProduceInFlight {
@@ -114,7 +143,11 @@ impl ProduceInFlight {
     ) -> ProduceInFlight {
         let mut state = window.lock();
         state.begin(Instant::now(), bytes, max_pipelined);
-        ProduceInFlight { window: Arc::clone(window), urgency: state.urgency }
+        ProduceInFlight {
+            window: Arc::clone(window),
+            urgency: state.urgency,
+            is_streaming: state.is_streaming,
+        }
     }
 }
 
@@ -170,6 +203,47 @@ mod tests {
                 "every {period_ms} ms"
             );
         }
+    }
+
+    /// Each of `callers` sends a request, awaits its response, and sends the next one after `pause_micros`. Responses
+    /// leave every 3 ms. Returns the share of the requests that count as streaming.
+    fn streaming_share_of_callers(callers: u64, pause_micros: u64) -> f64 {
+        let arrivals =
+            (1..=200).flat_map(|round| (0..callers).map(move |caller| 3000 * round + pause_micros + caller));
+        streaming_share(arrivals)
+    }
+
+    fn streaming_share(arrivals_micros: impl Iterator<Item = u64>) -> f64 {
+        let start = Instant::now();
+        let at = |micros| start + Duration::from_micros(micros);
+        let mut window = ProduceWindow::default();
+        let mut responses = VecDeque::new();
+        let mut verdicts = Vec::new();
+        for arrival in arrivals_micros {
+            while let Some(due) = responses.pop_front_if(|due| *due <= arrival) {
+                window.finish(at(due));
+            }
+            window.begin(at(arrival), 2000, 128);
+            responses.push_back((arrival + 1).next_multiple_of(3000));
+            verdicts.push(window.is_streaming);
+        }
+        verdicts.iter().filter(|is_streaming| **is_streaming).count() as f64 / verdicts.len() as f64
+    }
+
+    #[test]
+    fn callers_that_await_their_responses_do_not_stream() {
+        assert_eq!(streaming_share_of_callers(1, 300), 0.0);
+        for callers in [2, 4, 8, 32] {
+            assert!(streaming_share_of_callers(callers, 300) < 0.05, "{callers} callers");
+        }
+    }
+
+    #[test]
+    fn a_producer_streams_if_it_sends_often_and_at_its_own_pace() {
+        let share = |period_micros: u64| streaming_share((1..1000).map(|number| number * period_micros));
+        assert!(share(1100) > 0.99);
+        assert!(share(5300) > 0.99);
+        assert_eq!(share(25_000), 0.0);
     }
 
     #[test]

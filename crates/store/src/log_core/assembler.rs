@@ -1,6 +1,6 @@
 //! The part of appending that needs no lock of the caller: copying large batches, and waking the writer.
 
-use super::LogCore;
+use super::{Kick, LogCore};
 use std::sync::{Arc, Weak};
 
 /// Completes appends on any thread. It does not keep the log open.
@@ -14,8 +14,8 @@ impl Assembler {
         Assembler { core: Arc::downgrade(core) }
     }
 
-    /// Copies and checksums the batches that were only queued, and then does what [`crate::Log::kick`] does.
-    pub fn assemble_and_kick(&self) {
+    /// Copies and checksums the batches that were only queued, and then asks the writer to write the appended records.
+    pub fn assemble_and_kick(&self, kick: Kick) {
         let Some(core) = self.core.upgrade() else { return };
         let mut state = core.lock();
         let groups = state.closed.iter().chain(&state.open);
@@ -25,6 +25,6 @@ impl Assembler {
             pending.into_iter().for_each(|assembly| assembly.advance());
             state = core.lock();
         }
-        core.kick_and_unlock(state);
+        core.kick_and_unlock(state, kick);
     }
 }

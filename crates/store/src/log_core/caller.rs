@@ -67,7 +67,7 @@ impl Drop for Turn {
     fn drop(&mut self) {
         let mut state = self.0.lock();
         state.callers.is_writing = false;
-        if state.kicked || !state.closed.is_empty() || state.stop {
+        if state.kicked.is_some() || !state.closed.is_empty() || state.stop {
             self.0.wake_writer(&state);
         }
     }
@@ -93,7 +93,8 @@ impl CallerWriter {
         let result = append();
         if let Some(Turn(core)) = &turn {
             let mut state = core.lock();
-            let group = if state.failed.is_none() { state.take_group(&*core.store) } else { None };
+            let is_due = state.failed.is_none() && core.spacing_delay(&state).is_none();
+            let group = if is_due { core.take_group(&mut state) } else { None };
             drop(state);
             group.into_iter().for_each(|group| core.write_timed(group));
         }

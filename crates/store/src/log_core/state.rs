@@ -9,14 +9,13 @@
 
 use super::caller::Callers;
 use super::content::GroupContent;
-use super::pairing::Pairing;
+use super::spacing::{Kick, Spacing};
 use crate::buffer::{Buffer, Pool};
 use crate::error::LogFailure;
 use crate::free::FreeTarget;
 use crate::group_store::{GroupSlot, GroupStore};
 use ottla_disk_format::GROUP_HEADER;
 use std::collections::{BTreeSet, VecDeque};
-use std::ops::Range;
 use std::sync::Arc;
 
 /// A group that takes entries, or waits for the writer.
@@ -44,10 +43,6 @@ impl OpenGroup {
     pub(crate) fn end(&self) -> u64 {
         self.position + self.content.len() as u64
     }
-
-    pub(super) fn positions(&self) -> Range<u64> {
-        self.position..self.end()
-    }
 }
 
 /// Targets that are freed once the log is durable up to a position.
@@ -67,13 +62,15 @@ pub(crate) struct State {
     /// Position after the last closed group; the next one begins here if it fits.
     pub(crate) next: u64,
     /// The host wants the open group written.
-    pub(crate) kicked: bool,
+    pub(crate) kicked: Option<Kick>,
     /// The end of the log at the last kick.
     pub(super) kicked_end: u64,
     /// The writer thread waits for work.
     pub(crate) writer_waits: bool,
+    /// It waits for the end of an interval of [`Spacing`].
+    pub(super) writer_is_spacing: bool,
     pub(crate) callers: Callers,
-    pub(super) pairing: Pairing,
+    pub(super) spacing: Spacing,
     /// Number of threads that wait for progress.
     pub(crate) waiters: usize,
     /// Threads should end.
@@ -145,8 +142,7 @@ impl State {
 
     /// The next group to write.
     pub(crate) fn take_group(&mut self, store: &dyn GroupStore) -> Option<OpenGroup> {
-        if self.closed.is_empty() && self.kicked {
-            self.kicked = false;
+        if self.closed.is_empty() && self.kicked.take().is_some() {
             self.close_group(store);
         }
         self.closed.pop_front()

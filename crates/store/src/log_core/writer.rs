@@ -4,7 +4,7 @@
 use super::caller::SLOW_WRITE;
 use super::content::GroupBytes;
 use super::state::{OpenGroup, State};
-use super::{InFlight, LogCore};
+use super::{InFlight, Kick, LogCore};
 use crate::error::LogFailure;
 use crate::group_store::{GroupObserver, SealedGroup};
 use crate::options::Durability;
@@ -65,10 +65,10 @@ impl LogCore {
             }
             let delay = match self.slot_store() {
                 Some(store) => self.schedule(store, &mut state),
-                None => self.pairing_delay(&mut state),
+                None => self.spacing_delay(&state),
             };
             if delay.is_none() && self.store_takes_more() && !state.callers.is_writing {
-                if let Some(group) = state.take_group(&*self.store) {
+                if let Some(group) = self.take_group(&mut state) {
                     return Some(group);
                 }
                 if state.stop {
@@ -76,6 +76,7 @@ impl LogCore {
                 }
             }
             state.writer_waits = true;
+            state.writer_is_spacing = delay.is_some();
             state = match delay.or_else(|| state.callers.watch()) {
                 Some(delay) => self.work.wait_timeout(state, delay).0,
                 None => self.work.wait(state),
@@ -87,7 +88,7 @@ impl LogCore {
     /// On a bucket: how long the writer waits, for its budget or the next heartbeat. Begins a heartbeat that is due.
     fn schedule(&self, store: &SlotStore, state: &mut State) -> Option<Duration> {
         let is_idle = self.in_flight_len.load(Ordering::Acquire) == 0;
-        let delay = match (state.kicked, is_idle) {
+        let delay = match (state.kicked.is_some(), is_idle) {
             _ if state.stop || !state.closed.is_empty() => return None,
             (true, false) => store.put_delay(),
             (false, true) => store.heartbeat_delay()?,
@@ -96,23 +97,28 @@ impl LogCore {
         };
         if delay.is_zero() && is_idle {
             state.open_at(self.store.slot(state.next, GROUP_HEADER), &self.pool);
-            state.kicked = true;
+            state.kicked = Some(Kick::Urgent);
         }
         (!delay.is_zero()).then_some(delay)
     }
 
-    /// On a disk: how long the open group waits for a second request.
-    fn pairing_delay(&self, state: &mut State) -> Option<Duration> {
-        let is_next = state.kicked && state.closed.is_empty() && !state.stop && !state.callers.is_writing;
-        let group = state.open.as_ref().filter(|_| is_next && self.syncs_to_a_disk())?.positions();
-        let delay = state.pairing.delay(group, Instant::now())?;
-        // A caller would write each request by itself.
-        state.callers.solitary_groups = 0;
-        Some(delay)
+    /// On a disk: how long the open group waits for further requests.
+    pub(super) fn spacing_delay(&self, state: &State) -> Option<Duration> {
+        if !self.syncs_to_a_disk() || !state.closed.is_empty() || state.stop {
+            return None;
+        }
+        state.spacing.delay(state.kicked?, state.open.as_ref()?.content.len() as u64, Instant::now())
+    }
+
+    /// The next group that a thread writes.
+    pub(super) fn take_group(&self, state: &mut State) -> Option<OpenGroup> {
+        let group = state.take_group(&*self.store)?;
+        state.spacing.note_group(group.content.len() as u64, Instant::now());
+        Some(group)
     }
 
     fn syncs_to_a_disk(&self) -> bool {
-        self.options.durability == Durability::Sync && !self.store.is_memory()
+        self.options.durability == Durability::Sync && self.slot_store().is_none() && !self.store.is_memory()
     }
 
     fn store_takes_more(&self) -> bool {
