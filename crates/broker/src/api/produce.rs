@@ -199,9 +199,7 @@ async fn respond(
 ) -> Result<ProduceResponse, AnswerError> {
     let mut route = Route::choose(ctx, session, &request);
     let in_flight = route.is_none().then(|| count_in_flight(ctx, session, &request));
-    // The commit of a transaction may be waiting for any of its batches.
-    let is_streaming =
-        request.transactional_id.is_none() && in_flight.as_ref().is_some_and(|one| one.is_streaming);
+    let is_streaming = in_flight.as_ref().is_some_and(|one| one.is_streaming);
     let order = schedule::wait_for_earlier(session).await;
     let (slots, mut batches) = checks.check_all(ctx, session, &request).await?;
     let topics: Vec<TopicHead> = request.topic_data.into_iter().map(TopicHead::from).collect();

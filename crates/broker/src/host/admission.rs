@@ -10,14 +10,18 @@ use super::{Message, NoRoom, reach};
 use crate::observe::trace::Stage;
 use ottla_core::maintenance::{Conditions, Tail};
 use ottla_core::partitions::{PartitionCommand, ProduceBatch};
+use ottla_core::transactions::Transaction;
 use ottla_core::{Command, Input, Ticket};
 use ottla_store::SpaceLevel;
 use ottla_store::stalls::{self, StallTimer};
 use ottla_types::Millis;
+use ottla_types::record::TransactionStatus;
 use std::time::Duration;
 
 /// The overhead of a log group beyond its records, rounded up.
 const GROUP_OVERHEAD_BYTES: u64 = 8192;
+/// The commit may be waiting for any batch of its transaction. Only one that is this old can afford a shared sync.
+const LONG_TRANSACTION: Millis = Millis(20);
 
 impl Machine {
     /// Submits a Produce to the core, queues it until the tail has room, or rejects it.
@@ -125,6 +129,12 @@ impl Machine {
         self.rewriter.planner.tail_bound().takes(self.tail(), in_log(growth))
     }
 
+    fn is_long_transaction(&self, now: Millis, transactional_id: &str) -> bool {
+        self.shard.transactions().get(transactional_id).map(Transaction::state).is_some_and(|state| {
+            state.status == TransactionStatus::Ongoing && now.since(state.started) >= LONG_TRANSACTION
+        })
+    }
+
     fn accept(&mut self, now: Millis, waiter: Waiter) {
         let full = self.space.pressure(now) == DiskPressure::Full;
         if full || self.log.known_space_for(waiter.growth.bytes) == SpaceLevel::Full {
@@ -157,7 +167,9 @@ impl Machine {
                 Duration::from_millis(mute.0.unsigned_abs()),
             );
         }
-        let ProduceSubmission { produce, caller, sender, sequel, traced } = *submission;
+        let ProduceSubmission { produce, caller, mut sender, sequel, traced } = *submission;
+        sender.is_streaming &=
+            produce.transactional_id.as_deref().is_none_or(|id| self.is_long_transaction(now, id));
         let ticket = Ticket::new(self.ticket());
         self.submit(
             now,

@@ -6,7 +6,7 @@
 //! - Or each request follows a response at once. librdkafka has one batch of a partition in flight if it is idempotent.
 //!
 //! A disk responds so quickly that few windows fill. There, the question is whether a producer *streams*: it sends
-//! often, and at its own pace rather than in reaction to responses. Only its requests wait to share a sync.
+//! often, and has shown that it doesn't need a response to send again. Only its requests wait to share a sync.
 //!
 //! A wrong guess costs requests to the storage or latency, and never changes an outcome.
 
@@ -28,7 +28,7 @@ const LIMITED_TIME: Duration = Duration::from_secs(5);
 const STREAM_GAP: Duration = Duration::from_millis(20);
 /// A request that arrives within this time after a response may be a *reaction* to it.
 const REACTION_TIME: Duration = Duration::from_micros(1500);
-/// A stream has fewer reactions in a row. If it has many by chance, it also overlaps its requests more often than this.
+/// A stream has fewer reactions in a row.
 const REACTION_SERIES: usize = 16;
 
 /// How much a delay of its requests costs a client.
@@ -60,8 +60,8 @@ pub(crate) struct ProduceWindow {
     last_full: Option<Instant>,
     /// The number of reactions in a row.
     reactions: usize,
-    /// For how many more requests the connection counts as one that overlaps them.
-    overlap_credit: usize,
+    /// The client has sent a request before it had the response to the previous one.
+    has_overlapped: bool,
     /// At the last request.
     is_streaming: bool,
     /// At the last request.
@@ -108,12 +108,10 @@ impl ProduceWindow {
     fn judge_stream(&mut self, now: Instant, max_pipelined: usize) -> bool {
         let is_reaction = self.last_response.is_some_and(|last| now < last + REACTION_TIME);
         self.reactions = if is_reaction { self.reactions + 1 } else { 0 };
-        self.overlap_credit =
-            if self.in_flight > 1 { REACTION_SERIES } else { self.overlap_credit.saturating_sub(1) };
+        self.has_overlapped |= self.in_flight > 1;
         let is_frequent = self.last_request.is_some_and(|last| now < last + STREAM_GAP);
-        let awaits_responses = self.reactions >= if self.overlap_credit > 0 { REACTION_SERIES } else { 1 };
         let window = if self.is_wide { max_pipelined } else { USUAL_WINDOW.min(max_pipelined) };
-        is_frequent && !awaits_responses && self.in_flight < window
+        is_frequent && self.has_overlapped && self.reactions < REACTION_SERIES && self.in_flight < window
     }
 
     pub(super) fn finish(&mut self, now: Instant) {
@@ -233,6 +231,7 @@ mod tests {
     #[test]
     fn callers_that_await_their_responses_do_not_stream() {
         assert_eq!(streaming_share_of_callers(1, 300), 0.0);
+        assert_eq!(streaming_share_of_callers(1, 2500), 0.0, "it lingers, or is far away");
         for callers in [2, 4, 8, 32] {
             assert!(streaming_share_of_callers(callers, 300) < 0.05, "{callers} callers");
         }
@@ -240,10 +239,12 @@ mod tests {
 
     #[test]
     fn a_producer_streams_if_it_sends_often_and_at_its_own_pace() {
-        let share = |period_micros: u64| streaming_share((1..1000).map(|number| number * period_micros));
+        let share = |period_micros: u64| {
+            streaming_share([0].into_iter().chain((0..1000).map(|number| 100 + number * period_micros)))
+        };
         assert!(share(1100) > 0.99);
         assert!(share(5300) > 0.99);
-        assert_eq!(share(25_000), 0.0);
+        assert!(share(25_000) < 0.01);
     }
 
     #[test]

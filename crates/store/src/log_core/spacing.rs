@@ -7,13 +7,13 @@
 use std::time::{Duration, Instant};
 
 /// The shortest time between the beginnings of two groups, unless the second is urgent or large.
-const INTERVAL: Duration = Duration::from_millis(3);
+const INTERVAL: Duration = Duration::from_millis(5);
 /// A group of this size outweighs its padding and the journal.
-const LARGE_GROUP_BYTES: u64 = 48 << 10;
+const LARGE_GROUP_BYTES: u64 = 64 << 10;
 /// The log is busy while it takes at most this long for [`BUSY_BYTES`], which is 4 MB/s. Below that rate, the syncs
 /// leave a volume enough of its bandwidth.
-const BUSY_TIME: Duration = Duration::from_millis(250);
-const BUSY_BYTES: u64 = 1_000_000;
+const BUSY_TIME: Duration = Duration::from_secs(1);
+const BUSY_BYTES: u64 = 4_000_000;
 
 /// How soon the records that were appended are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,10 +45,13 @@ impl Spacing {
         }
     }
 
+    pub(crate) fn is_busy(&self, now: Instant) -> bool {
+        self.busy_until.is_some_and(|end| now < end)
+    }
+
     /// How much longer the open group waits.
     pub(super) fn delay(&self, kick: Kick, bytes: u64, now: Instant) -> Option<Duration> {
-        let is_busy = self.busy_until.is_some_and(|end| now < end);
-        if !is_busy || kick == Kick::Urgent || bytes >= LARGE_GROUP_BYTES {
+        if !self.is_busy(now) || kick == Kick::Urgent || bytes >= LARGE_GROUP_BYTES {
             return None;
         }
         let due = self.last_group? + INTERVAL;
