@@ -44,6 +44,10 @@ pub(crate) trait BlobStore: Send + Sync {
 pub(crate) trait BlobWriter: Send {
     /// Appends bytes. Large aligned pieces are the fastest.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
+    /// As [`BlobWriter::append`], for bytes that will soon be read again.
+    fn append_cached(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.append(bytes)
+    }
     /// Makes what was appended durable, so that sealing has less to do. A store that has no use for it does nothing.
     fn sync(&mut self) -> io::Result<()>;
     /// Ends the blob and makes its bytes durable. Returns it, to be read back before it is published.

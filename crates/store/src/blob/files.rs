@@ -67,6 +67,13 @@ impl BlobWriter for FileBlobWriter {
         Ok(())
     }
 
+    fn append_cached(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.file.write_cached(bytes, self.size)?;
+        self.size += bytes.len() as u64;
+        // Otherwise the log's next sync would queue behind all that has collected in the page cache.
+        self.file.sync()
+    }
+
     fn sync(&mut self) -> io::Result<()> {
         self.file.sync()
     }

@@ -2,6 +2,7 @@
 
 use crate::buffer::Pool;
 use crate::disk_budget::DiskBudget;
+use crate::read_ahead::SHIFT;
 use crate::runs::error::RunError;
 use crate::runs::open_run::OpenRun;
 use bytes::Bytes;
@@ -105,6 +106,8 @@ pub(crate) struct BulkReader {
     pub(crate) requests: Requests,
     pub(crate) memory_bytes: u64,
     pub(crate) budget: Option<Arc<DiskBudget>>,
+    /// It reads through the page cache after all.
+    pub(crate) is_cached: bool,
     /// In the log's pool, one window would displace the buffers of all consumers.
     pool: Arc<Pool>,
 }
@@ -118,6 +121,7 @@ impl BulkReader {
             requests,
             memory_bytes,
             budget: None,
+            is_cached: false,
             pool: Pool::with_huge_pages(kept_bytes, kept_bytes),
         }
     }
@@ -137,13 +141,15 @@ impl BulkReader {
     pub(crate) fn read(&self, ranges: &[(&OpenRun, Range<u64>)]) -> Vec<Result<Chunk, RunError>> {
         let request_bytes = self.requests.tuning.request_bytes;
         let len = |range: &Range<u64>| (range.end - range.start) as usize;
-        let total: usize = ranges.iter().map(|(_, range)| len(range)).sum();
+        // A read into memory that does not begin with a block goes through the page cache.
+        let shift = if self.is_cached { SHIFT } else { 0 };
+        let total = shift + ranges.iter().map(|(_, range)| len(range)).sum::<usize>();
         // Windows of similar sizes reuse one buffer.
         let full = self.memory_bytes as usize;
         let mut buffer = self.pool.take(if total > full / 2 { total.max(full) } else { total });
         buffer.resize_for_read(total);
         let mut pieces = Vec::new();
-        let mut rest = buffer.as_mut();
+        let mut rest = &mut buffer.as_mut()[shift..];
         for (run, range) in ranges {
             debug_check_eq!(*range, self.align(range.clone()));
             let (target, after) = rest.split_at_mut(len(range));
@@ -160,7 +166,7 @@ impl BulkReader {
             run.fill(piece, offset)
         });
         let mut results = results.into_iter();
-        let mut all = Bytes::from_owner(buffer);
+        let mut all = Bytes::from_owner(buffer).slice(shift..);
         let mut chunks = Vec::with_capacity(ranges.len());
         for (_, range) in ranges {
             let chunk = Chunk { start: range.start, bytes: all.split_to(len(range)) };

@@ -93,6 +93,13 @@ impl PartsScan {
         self
     }
 
+    /// Reads through the page cache, for parts that were written to it or will be read again.
+    #[must_use]
+    pub fn cached(mut self) -> PartsScan {
+        self.reader.is_cached = true;
+        self
+    }
+
     /// The next batch of part `index`; none after its last one. The index may skip parts, but must not decrease.
     ///
     /// # Errors

@@ -54,6 +54,7 @@ pub struct RunWriter {
     /// Bytes written from the buffer.
     written: u64,
     synced: u64,
+    is_cached: bool,
     table: Vec<u8>,
     /// No part may begin before this.
     after: Option<(TopicPartition, Offset)>,
@@ -104,11 +105,18 @@ impl RunWriter {
             buffer,
             written: 0,
             synced: 0,
+            is_cached: false,
             table: Vec::new(),
             after: None,
             open: None,
             number: in_use,
         })
+    }
+
+    /// Leaves a copy of the run in the page cache, if a job will soon read it.
+    #[must_use]
+    pub fn cached(self, is_cached: bool) -> RunWriter {
+        RunWriter { is_cached, ..self }
     }
 
     /// The run's number.
@@ -233,7 +241,9 @@ impl RunWriter {
     }
 
     fn flush(&mut self) -> Result<(), RunError> {
-        self.blob.append(self.buffer.as_ref()).map_err(|source| self.medium(source))?;
+        let bytes = self.buffer.as_ref();
+        let appended = if self.is_cached { self.blob.append_cached(bytes) } else { self.blob.append(bytes) };
+        appended.map_err(|source| self.medium(source))?;
         self.written += self.buffer.len() as u64;
         self.buffer.resize(0);
         if self.written - self.synced >= UNSYNCED {

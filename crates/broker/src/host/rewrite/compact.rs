@@ -88,7 +88,7 @@ impl Job {
         parts: &[RunPart],
         mut visit: impl FnMut(&Batch, &RunPart) -> Result<bool, Fault>,
     ) -> Result<(), Fault> {
-        let mut scan = self.scan(parts.to_vec());
+        let mut scan = self.scan(parts.to_vec()).cached();
         for (index, part) in parts.iter().enumerate() {
             let unreadable = |error| Fault::Unreadable(PartPlace::of(part), error);
             while let Some(found) = scan.next_batch(index).map_err(unreadable)? {

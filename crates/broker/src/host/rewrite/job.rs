@@ -122,7 +122,8 @@ impl Output {
         }
         let writer = match self.open.take() {
             Some((_, writer)) => writer,
-            None => self.runs.next_writer()?,
+            // Compaction reads each of its runs twice, and its result again in the next pass.
+            None => self.runs.next_writer()?.cached(class.compact),
         };
         Ok(&mut self.open.insert((class, writer)).1)
     }
