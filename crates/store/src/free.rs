@@ -10,8 +10,8 @@ pub(crate) enum FreeTarget {
     Run(u64),
     /// A range of a run.
     RunRange(u64, Range<u64>),
-    /// The bytes of freed segments in spares, and in files that were spares.
-    Remnants,
+    /// The bytes of freed segments below this number in spares, and in files that were spares.
+    Remnants(u64),
     /// All data objects but these.
     OtherObjects(NeededObjects),
     /// A message to log once the targets that were queued before it have been freed.

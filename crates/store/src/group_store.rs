@@ -165,9 +165,15 @@ pub(crate) trait GroupStore: Send + Sync {
     /// Frees a segment that nothing refers to any more. Returns the files whose space is left to the caller.
     fn free(&self, segment: u64) -> Result<Vec<RemovedFile>, LogFailure>;
 
-    /// Makes [`GroupStore::maintain`] erase what remains of freed segments. Returns the spares that it removes.
-    fn erase_remnants(&self) -> Result<Vec<RemovedFile>, LogFailure> {
+    /// Makes [`GroupStore::maintain`] erase what remains of the freed segments below a number. Returns the spares that
+    /// it removes.
+    fn erase_remnants(&self, _below: u64) -> Result<Vec<RemovedFile>, LogFailure> {
         Ok(Vec::new())
+    }
+
+    /// Whether further groups would overwrite what remains of the freed segments below a number.
+    fn will_overwrite_remnants(&self, _below: u64) -> bool {
+        false
     }
 
     /// Permission to free segments and runs; none during a backup.

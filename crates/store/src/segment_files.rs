@@ -59,6 +59,8 @@ struct SegmentTable {
     leftover: BTreeSet<u64>,
     /// Numbers in the names of spares.
     spares: BTreeSet<u64>,
+    /// For the newest segments that this process has prepared: the segment that the file was before, if any.
+    former: BTreeMap<u64, Option<u64>>,
     /// The indexes and the lists of holes that belong to segments in use.
     companions: BTreeSet<Companion>,
     /// Those whose segment is gone. A start leaves them alone, because the segment may be missing by mistake.
@@ -66,6 +68,13 @@ struct SegmentTable {
 }
 
 impl SegmentTable {
+    /// Notes that a file has received the name of a segment that is being prepared.
+    fn claim(&mut self, number: u64, former: Option<u64>) {
+        self.leftover.insert(number);
+        self.former.insert(number, former);
+        self.former = self.former.split_off(&number.saturating_sub(WRITTEN_SEGMENTS as u64));
+    }
+
     fn keep(&mut self, number: u64, file: &Arc<dyn MediumFile>) {
         if self.live.get_mut(&number).is_some_and(|slot| slot.replace(Arc::clone(file)).is_none()) {
             self.opened.push_back(number);
@@ -91,6 +100,7 @@ impl SegmentFiles {
             opened: VecDeque::new(),
             leftover: BTreeSet::new(),
             spares: listing.spares.clone(),
+            former: BTreeMap::new(),
         };
         let copies_on_write = medium.copies_on_write();
         SegmentFiles {
@@ -236,7 +246,7 @@ impl SegmentFiles {
         let Some(spare) = spare else {
             self.check_space(self.identity.geometry.segment_size())?;
             let file = self.medium.create(&name)?;
-            self.table().leftover.insert(number);
+            self.table().claim(number, None);
             return Ok(file);
         };
         // With copy-on-write, overwriting a spare needs new space, so the spare only takes up room that the segment
@@ -249,7 +259,7 @@ impl SegmentFiles {
         self.medium.rename(&spare_name(spare), &name)?;
         let mut table = self.table();
         table.spares.remove(&spare);
-        table.leftover.insert(number);
+        table.claim(number, Some(spare));
         drop(table);
         self.medium.open(&name)
     }
@@ -340,10 +350,20 @@ impl SegmentFiles {
         self.medium.sync_names().map(|()| true)
     }
 
-    /// Removes the files that are not in use: spares, and segment files after the end of the log.
-    pub(crate) fn remove_unused(&self) -> io::Result<Vec<RemovedFile>> {
+    pub(crate) fn has_spare_below(&self, below: u64) -> bool {
+        self.table().spares.first().is_some_and(|spare| *spare < below)
+    }
+
+    /// Whether the file of a segment may have been a segment with a number below this one.
+    pub(crate) fn may_have_been_below(&self, number: u64, below: u64) -> bool {
+        self.table().former.get(&number).is_none_or(|former| former.is_some_and(|former| former < below))
+    }
+
+    /// Removes the spares that were segments below this number, and the segment files after the end of the log.
+    pub(crate) fn remove_unused(&self, below: u64) -> io::Result<Vec<RemovedFile>> {
         let mut table = self.table();
-        let spares = std::mem::take(&mut table.spares).into_iter().map(spare_name);
+        let newer = table.spares.split_off(&below);
+        let spares = std::mem::replace(&mut table.spares, newer).into_iter().map(spare_name);
         let names = spares.chain(std::mem::take(&mut table.leftover).into_iter().map(segment_name));
         drop(table);
         let removed = self.unlink_all(names)?;

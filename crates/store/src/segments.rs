@@ -122,6 +122,13 @@ impl SegmentStore {
         self.remnants.lock()
     }
 
+    /// The last segment ahead of the writer whose file was a segment below this number.
+    fn last_segment_with_remnants(&self, below: u64) -> Option<u64> {
+        let Preparation { prepared, begun, .. } = *self.preparation();
+        (self.geometry().replay_segment(begun)..=prepared)
+            .rfind(|number| self.files.may_have_been_below(*number, below))
+    }
+
     fn syncs_each_group(&self) -> bool {
         self.durability == Durability::Sync
     }
@@ -349,11 +356,19 @@ impl GroupStore for SegmentStore {
         SpaceForecast { level, pending: is_pending.then_some(next) }
     }
 
-    fn erase_remnants(&self) -> Result<Vec<RemovedFile>, LogFailure> {
-        let removed = self.files.remove_unused().map_err(|error| failure(0, "removing a spare of", error))?;
-        let room_end = self.geometry().end_of(self.preparation().prepared);
-        self.remnants().erase_up_to(room_end);
+    fn erase_remnants(&self, below: u64) -> Result<Vec<RemovedFile>, LogFailure> {
+        let below = self.remnants().begin_erasure(below);
+        let removed =
+            self.files.remove_unused(below).map_err(|error| failure(0, "removing a spare of", error))?;
+        if let Some(last) = self.last_segment_with_remnants(below) {
+            self.remnants().erase_up_to(self.geometry().end_of(last));
+        }
         Ok(removed)
+    }
+
+    fn will_overwrite_remnants(&self, below: u64) -> bool {
+        let are_tracked = self.remnants().are_tracked();
+        are_tracked && (self.files.has_spare_below(below) || self.last_segment_with_remnants(below).is_some())
     }
 
     fn is_gone(&self) -> Option<bool> {

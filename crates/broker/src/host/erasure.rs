@@ -19,6 +19,9 @@ use std::collections::BTreeMap;
 const POLL_INTERVAL: Millis = Millis(50);
 /// How often a pass asks for a snapshot while a dead segment remains, for example during a backup.
 const SNAPSHOT_INTERVAL: Millis = Millis(60_000);
+/// How long a pass lets a busy log overwrite the files that it reuses. Removing them and writing new ones would cost
+/// the disk as much as several segments.
+const REUSE_TIME: Millis = Millis(45_000);
 /// A pass that fails is repeated no earlier than this.
 const MIN_RETRY_DELAY: Millis = Millis(5000);
 /// With a bucket, the time between passes as a multiple of the erase delay. Each pass fills a segment and may rewrite
@@ -43,6 +46,11 @@ enum Stage {
     Freeing {
         below: LogPosition,
         next_snapshot: Millis,
+    },
+    /// The files of the segments before `below` are being reused.
+    Reusing {
+        below: LogPosition,
+        until: Millis,
     },
 }
 
@@ -213,23 +221,28 @@ impl Erasure {
                 let starts = log.segments().into_iter().map(|segment| LogPosition(segment * size));
                 let is_dead = |start: LogPosition| !partitions.needs_log(start, LogPosition(start.0 + size));
                 if log.knows_all_segments() && !starts.take_while(|start| *start < below).any(is_dead) {
-                    self.finish(now, pass, log);
-                    if let Some(due) = context.planner.end_of_erasure_grace() {
-                        self.add_request(Request { due, tail: None });
-                    }
-                    return None;
+                    pass.stage = Stage::Reusing { below, until: now.after(REUSE_TIME) };
+                    return self.advance(now, pass, context);
                 }
                 if next_snapshot <= now {
                     context.housekeeping.look_for_dead_segments();
                     pass.stage = Stage::Freeing { below, next_snapshot: now.after(SNAPSHOT_INTERVAL) };
                 }
             }
+            Stage::Reusing { below, until } if now < until && log.is_overwriting_remnants(below) => {}
+            Stage::Reusing { below, .. } => {
+                log.erase_remnants(below);
+                self.finish(now, pass, log);
+                if let Some(due) = context.planner.end_of_erasure_grace() {
+                    self.add_request(Request { due, tail: None });
+                }
+                return None;
+            }
         }
         Some(pass)
     }
 
     fn finish(&mut self, now: Millis, pass: Pass, log: &Log) {
-        log.erase_remnants();
         if pass.has_failed {
             tracing::warn!("deleted records remain in files because a job failed; it will be retried");
             let due = now.after(self.delay.unwrap_or_default().max(MIN_RETRY_DELAY));

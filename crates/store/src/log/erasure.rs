@@ -7,6 +7,7 @@ use crate::group_store::{Reservation, SpaceLevel};
 use ottla_disk_format::GROUP_HEADER;
 use ottla_types::LogPosition;
 use ottla_types::record::{LogRecord, ProducersExpired};
+use std::time::Instant;
 
 /// The size of an entry of filler, unless segments are small.
 const FILLER_BYTES: u64 = 1 << 20;
@@ -55,10 +56,16 @@ impl Log {
         }
     }
 
-    /// Removes the spares, and overwrites what reused files hold ahead of the log, after the segments that are waiting
-    /// to be freed.
-    pub fn erase_remnants(&self) {
-        self.core.free_later(vec![FreeTarget::Remnants]);
+    /// Erases what is left of the freed segments before a position, after the segments that are waiting to be freed.
+    /// It removes their spares, and overwrites what reused files hold ahead of the log.
+    pub fn erase_remnants(&self, below: LogPosition) {
+        self.core.free_later(vec![FreeTarget::Remnants(self.segment_of(below))]);
+    }
+
+    /// Whether the log is busy, and would soon do the work of [`Log::erase_remnants`] by reusing those files.
+    pub fn is_overwriting_remnants(&self, below: LogPosition) -> bool {
+        let is_busy = self.core.lock().spacing.is_busy(Instant::now());
+        is_busy && self.core.store.will_overwrite_remnants(self.segment_of(below))
     }
 
     /// Logs a message after the waiting storage has been freed and its remnants overwritten, which can take many

@@ -18,7 +18,7 @@ impl LogCore {
             FreeTarget::RunRange(run, range) => {
                 StorageUnit::RunRange { run: *run, start: range.start, end: range.end }
             }
-            FreeTarget::Remnants | FreeTarget::OtherObjects(_) | FreeTarget::Report(_) => {
+            FreeTarget::Remnants(_) | FreeTarget::OtherObjects(_) | FreeTarget::Report(_) => {
                 return self.free(target);
             }
         };
@@ -68,7 +68,7 @@ impl LogCore {
             }
             HistoryTask::EraseRemnants => {
                 self.history.lock().has_remnants = false;
-                self.free(&FreeTarget::Remnants)?;
+                self.free(&FreeTarget::Remnants(u64::MAX))?;
             }
         }
         Ok(true)

@@ -199,7 +199,7 @@ impl LogCore {
                     }
                 }
             }
-            FreeTarget::Remnants => self.shrink(self.store.erase_remnants()?)?,
+            FreeTarget::Remnants(below) => self.shrink(self.store.erase_remnants(*below)?)?,
             FreeTarget::Report(message) => self.add_report(message),
             FreeTarget::OtherObjects(needed) => {
                 self.history.lock().live_objects = Some(needed.clone());

@@ -70,7 +70,7 @@ pub(crate) struct State {
     /// It waits for the end of an interval of [`Spacing`].
     pub(super) writer_is_spacing: bool,
     pub(crate) callers: Callers,
-    pub(super) spacing: Spacing,
+    pub(crate) spacing: Spacing,
     /// Number of threads that wait for progress.
     pub(crate) waiters: usize,
     /// Threads should end.

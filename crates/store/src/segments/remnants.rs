@@ -21,6 +21,9 @@ pub(super) struct Remnants {
     /// The bytes between the writer and this position. They are overwritten, because a hole would lose the reserved
     /// space.
     ahead_end: u64,
+    /// Each spare holds nothing older than the segment that it was last. That is unknown after a start, and false if a
+    /// segment was freed before its end was erased.
+    are_tracked: bool,
 }
 
 impl Remnants {
@@ -29,7 +32,18 @@ impl Remnants {
     }
 
     pub(super) fn erase_up_to(&mut self, position: u64) {
-        self.ahead_end = position;
+        self.ahead_end = self.ahead_end.max(position);
+    }
+
+    pub(super) fn are_tracked(&self) -> bool {
+        self.are_tracked && self.segment_ends.is_empty()
+    }
+
+    /// Returns the number below which the former segments of files must be erased, so that those below `below` are.
+    pub(super) fn begin_erasure(&mut self, below: u64) -> u64 {
+        let below = if self.are_tracked() { below } else { u64::MAX };
+        self.are_tracked = true;
+        below
     }
 }
 
@@ -50,6 +64,7 @@ pub(super) fn step(store: &SegmentStore) -> Result<Option<MaintenanceStep>, LogF
         // The segment has been freed, so nothing in it or before it lies ahead of the writer.
         Err(_) if !store.files.is_live(number) => {
             let mut remnants = store.remnants();
+            remnants.are_tracked &= segment_end.is_none();
             if remnants.ahead_end <= geometry.end_of(number) {
                 remnants.ahead_end = 0;
             }

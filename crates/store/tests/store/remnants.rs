@@ -3,6 +3,7 @@
 use crate::common::{batch, open, quiet};
 use ottla_store::testing::{Fault, FaultMedium};
 use ottla_store::{Log, Medium, Options};
+use ottla_types::LogPosition;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Instant;
@@ -79,7 +80,7 @@ fn an_erasure_is_reported_only_after_the_remnants_are_overwritten() {
     tracing::subscriber::with_default(
         ReportCheck { medium, has_reported: Arc::clone(&has_reported) },
         || {
-            log.erase_remnants();
+            log.erase_remnants(log.end());
             log.report_when_freed("erased");
             log.drive();
         },
@@ -88,12 +89,37 @@ fn an_erasure_is_reported_only_after_the_remnants_are_overwritten() {
 }
 
 #[test]
+fn a_later_erasure_touches_only_the_files_of_the_segments_that_it_covers() {
+    let medium = FaultMedium::new(1);
+    let mut log = log_in_reused_segment(&medium);
+    log.erase_remnants(log.end());
+    append_until_segment(&mut log, 4, DELETED);
+    append_until_segment(&mut log, 6, 1);
+    for _ in 0..2 {
+        log.snapshotter().write(log.end(), &mut std::iter::empty()).unwrap();
+        let next = log.end().0 / SEGMENT_BYTES + 1;
+        append_until_segment(&mut log, next, 1);
+    }
+    assert_eq!(log.free_segments(&[5, 4, 3, 2]).len(), 4);
+    log.drive();
+    let spares =
+        || medium.list().unwrap().into_iter().filter(|name| name.starts_with("spare-")).collect::<Vec<_>>();
+    assert_eq!(spares(), ["spare-000000000004", "spare-000000000005"]);
+    assert!(has_deleted_bytes(&medium));
+
+    log.erase_remnants(LogPosition(5 * SEGMENT_BYTES));
+    log.drive();
+    assert_eq!(spares(), ["spare-000000000005"]);
+    assert!(!has_deleted_bytes(&medium));
+}
+
+#[test]
 fn overwriting_remnants_waits_for_a_flush_that_is_behind() {
     let medium = FaultMedium::new(1);
     let mut log = log_in_reused_segment(&medium);
     log.reader().disk_budget().unwrap().prefer_flush(true);
     let begun = Instant::now();
-    log.erase_remnants();
+    log.erase_remnants(log.end());
     log.drive();
     // This flush makes no progress, which leaves 2 MiB every 200 ms for almost 8 MiB.
     assert!(begun.elapsed().as_millis() >= 400);
@@ -106,7 +132,7 @@ fn overwriting_remnants_waits_for_a_flush_that_is_behind() {
 fn erase_until(log: &mut Log, medium: &FaultMedium, call: u64) -> bool {
     let step = medium.steps() + call;
     medium.fail_at(step, Fault::NoSpace);
-    log.erase_remnants();
+    log.erase_remnants(log.end());
     log.report_when_freed("erased");
     log.drive();
     medium.steps() >= step
