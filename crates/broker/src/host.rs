@@ -87,6 +87,7 @@ pub use role_end::RoleEnd;
 pub use segment_export::export_segments;
 pub use snapshots::Snapshots;
 pub use start::{HostThread, RunningHost, StartError, start, start_ahead};
+pub(crate) use submission::BatchSender;
 pub use timeline::{RestorePoint, Timeline, TimelineError};
 pub use watch::{Watch, Watchers};
 
@@ -105,7 +106,6 @@ use ottla_types::record::LogRecord;
 use ottla_types::{LogPosition, Millis};
 use shared_shard::SharedShard;
 use std::sync::Arc;
-pub(crate) use submission::BatchSender;
 use submission::{LateSubmission, ProduceSubmission, Submission, Submitted};
 use tokio::sync::oneshot;
 use witness_feed::WitnessPoll;
