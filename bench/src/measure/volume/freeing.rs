@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 
 /// The size of the volume that is aged, in multiples of `--megabytes`.
 pub(super) const AGED_VOLUME: u64 = 6;
+/// A smaller volume has no room for the open segments and the reserves beside its records.
+const MIN_AGED_UNIT: u64 = 1_000_000_000;
 const AGING_ROUNDS: u32 = 3;
 const SEGMENT_BYTES: u64 = 128 << 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -85,6 +87,9 @@ impl Setup {
     }
 
     pub(super) fn age(self, unit: u64) -> Result<Sample, String> {
+        if unit < MIN_AGED_UNIT {
+            return Err(format!("this case needs --megabytes {} or more", MIN_AGED_UNIT / 1_000_000));
+        }
         let fresh = self.fill_and_count("fresh", unit)?;
         for round in 0..AGING_ROUNDS {
             let [long, short] = ["long", "short"].map(|kind| format!("{kind}-{round}"));
