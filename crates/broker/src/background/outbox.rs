@@ -34,20 +34,21 @@ pub(super) async fn run(ctx: &Arc<Context>) {
     let Some(mut requests) = ctx.relays.take_change_requests() else { return };
     let mut tasks = Tasks { ctx, running: BTreeMap::new(), set: JoinSet::new() };
     while tasks.update().await.is_ok() {
+        ctx.relays.note_start();
         tokio::select! {
             biased;
             Some(_) = tasks.set.join_next() => {}
             request = requests.recv() => {
                 let Some((change, caller)) = request else { return };
-                let (name, restarts) = (change.name.clone(), !change.validate_only);
+                let name = change.name.clone();
                 let outcome = declarations::change(ctx, change).await;
-                if restarts && outcome.is_ok() {
+                if outcome == Ok(true) {
                     tasks.stop(&name).await;
                     // The caller expects to find the new relay. The loop notices a host that has ended.
                     let _ = tasks.update().await;
                 }
                 // A caller that is gone needs no reply.
-                let _ = caller.send(outcome);
+                let _ = caller.send(outcome.map(drop));
             }
         }
     }

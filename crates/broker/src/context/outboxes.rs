@@ -11,7 +11,7 @@ use ottla_outbox::status::{Action, Status};
 use ottla_sync::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 
 /// An operator's action, and where to send its outcome or the reason for refusing it.
 pub(crate) type ActionRequest = (Action, oneshot::Sender<Result<(), String>>);
@@ -52,12 +52,19 @@ pub(crate) struct Relays {
     changes: mpsc::Sender<ChangeRequest>,
     /// It waits here until the relays start, because a client may be faster.
     change_requests: Arc<Mutex<Option<mpsc::Receiver<ChangeRequest>>>>,
+    /// Every stored outbox has its handle.
+    have_started: watch::Sender<bool>,
 }
 
 impl Default for Relays {
     fn default() -> Relays {
         let (changes, requests) = mpsc::channel(1);
-        Relays { handles: Arc::default(), changes, change_requests: Arc::new(Mutex::new(Some(requests))) }
+        Relays {
+            handles: Arc::default(),
+            changes,
+            change_requests: Arc::new(Mutex::new(Some(requests))),
+            have_started: watch::Sender::new(false),
+        }
     }
 }
 
@@ -65,6 +72,10 @@ impl Relays {
     /// Only the first call gets them.
     pub(crate) fn take_change_requests(&self) -> Option<mpsc::Receiver<ChangeRequest>> {
         self.change_requests.lock().take()
+    }
+
+    pub(crate) fn note_start(&self) {
+        self.have_started.send_replace(true);
     }
 
     /// Returns once the change is durable and its relay has been started, or once it has been refused.
@@ -110,6 +121,14 @@ impl Relays {
 }
 
 impl Context {
+    /// A request that is faster than the start of the relays would conclude that there are no outboxes.
+    pub(crate) async fn await_relays(&self) {
+        if self.role.writes_log() {
+            // The sender is alive, because it is borrowed.
+            let _ = self.relays.have_started.subscribe().wait_for(|have_started| *have_started).await;
+        }
+    }
+
     /// The outboxes that this node relays, by name. It checks no permissions.
     pub fn own_outboxes(&self) -> Vec<Status> {
         let now = self.host.live().now();

@@ -48,6 +48,7 @@ pub(super) async fn act(
                 "outbox action requested",
                 format_args!("{}: {action:?}", truncate(&name)),
             );
+            ctx.await_relays().await;
             ctx.relays.act(&name, action).await
         }
         _ => Err(ONLY_ACTIONS.to_owned()),

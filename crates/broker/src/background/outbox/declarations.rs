@@ -119,8 +119,8 @@ fn encrypt(ctx: &Context, name: &str, mut settings: OutboxSettings) -> Result<Ou
     Ok(settings)
 }
 
-/// Checks a change, and stores it. The error is for the client.
-pub(super) async fn change(ctx: &Context, change: SettingsChange) -> Result<(), String> {
+/// Checks a change, and stores it. Returns whether the relay has new settings. The error is for the client.
+pub(super) async fn change(ctx: &Context, change: SettingsChange) -> Result<bool, String> {
     let name = change.name.clone();
     let look = ctx.host.peek(move |shard, _, _| {
         (shard.outboxes().declarations().get(&name).cloned(), shard.outboxes().has_position(&name))
@@ -138,12 +138,14 @@ pub(super) async fn change(ctx: &Context, change: SettingsChange) -> Result<(), 
             config.key("slot")
         ));
     }
+    // Equal settings are stored all the same, because that encrypts the password with the current secret.
+    let is_new = from.clone().is_none_or(|from| decrypt(ctx, &name, from).as_ref() != Ok(&settings));
     let to = encrypt(ctx, &name, settings)?;
     if validate_only {
-        return Ok(());
+        return Ok(false);
     }
     let reply = ctx.host.submit(DeclareOutbox { name, from, to }).await.map_err(|error| error.to_string())?;
-    reply.map_err(|error| match error {
+    reply.map(|()| is_new).map_err(|error| match error {
         DeclareError::Level => "raise the cluster's level first: see `ottla cluster level`".to_owned(),
         DeclareError::Outdated => "the outbox was deleted meanwhile".to_owned(),
         DeclareError::TooMany => format!("there are already {MAX_DECLARATIONS} outboxes"),
