@@ -62,7 +62,7 @@ impl HistoryReader {
         // List again, because the log may have grown into new segments.
         let listing = list(&*medium, &*blobs)?;
         let backup_time = backup_end::check(&*medium, &listing, end)?;
-        let groups = GroupSource::Folder(SegmentFiles::new(medium, identity, &listing));
+        let groups = GroupSource::Folder(Box::new(SegmentFiles::new(medium, identity, &listing)));
         Ok(HistoryReader { identity, groups, blobs, checkpoints, end, backup_time, progress: Arc::default() })
     }
 

@@ -15,7 +15,7 @@ const DOWNLOAD_BYTES: u64 = 32 << 20;
 type Visitor<'a> = &'a mut dyn FnMut(&Group<'_>, &[u8]) -> Result<(), OpenError>;
 
 pub(super) enum GroupSource {
-    Folder(SegmentFiles),
+    Folder(Box<SegmentFiles>),
     /// With the objects of the log, in order.
     Bucket(Client, Vec<SlotObject>),
 }
