@@ -17,7 +17,7 @@ from harness.run import Run
 
 # Each name is a module with a function `exercise(run)`, which returns a summary or raises an exception.
 CHECKS = ["connect", "spring", "spark", "burrow", "flink", "tool-calls", "mirror-maker", "franz-go", "sarama", "kafka-go"]
-CHECKS += ["stateful", "tombstones", "flink-ids"]
+CHECKS += ["stateful", "tombstones", "flink-ids", "apply-kafka", "export-kafka"]
 # These are modules of `imports`. They always run on both brokers.
 CHECKS += ["import-guide", "import-records", "import-cluster", "import-applications", "import-running", "import-old"]
 # This one tests the harness.

@@ -1,7 +1,6 @@
 """MirrorMaker 2 replicates to and from Apache Kafka, exactly once, and is killed twice. Then it runs as the guide to migrating says."""
 
 import connect
-import moving_back
 from harness import client
 from harness.checks import check, exactly_once
 from harness.packages import java, maven
@@ -70,7 +69,4 @@ def exercise(run):
         # The translation is conservative by design. The first commit translates to offset 1 at most.
         run.wait_for(f"translated offsets of {copy}", lambda: min(client.committed_offsets(target, GROUP, copy)) > 1)
     aborted = sum(client.count_aborted(target, copy) for _, target, copy in flows)
-    if run.against == "ottla":
-        mirror_maker.kill()
-        moving_back.check_recipe(run, a, b, maven("mirror-maker", ARTIFACTS))
     return f"{len(values)} records exactly once and in order in each direction; {aborted} aborted records"

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import formats
 import guide
 import lost_slots
+import moving
 import neighbours
 import objects
 import positions
@@ -53,4 +54,4 @@ def main(modules):
 
 
 if __name__ == "__main__":
-    main([guide, streaming, lost_slots, refused_rows, wrong_setup, storage, neighbours, positions, formats, objects])
+    main([guide, streaming, lost_slots, refused_rows, wrong_setup, storage, neighbours, positions, formats, objects, moving])

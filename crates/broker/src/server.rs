@@ -30,13 +30,15 @@ const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct Server {
     context: Arc<Context>,
+    /// The sockets that accept no connection before [`Server::open`].
+    unopened: Vec<(TcpListener, ServedListener)>,
     listeners: Vec<ListenerTask<ListedSession>>,
     /// Reads changed certificates and users; none if no listener has such files.
     reloading: Option<JoinHandle<()>>,
     /// None unless this node writes the log.
     background: Option<JoinHandle<()>>,
     membership: Option<Membership>,
-    _handshakes: Option<HandshakeThread>,
+    handshakes: Option<HandshakeThread>,
 }
 
 /// The connections of a replica between two roles, for each listener. Dropping them resets them.
@@ -57,21 +59,9 @@ impl Server {
     /// Serves Kafka's protocol on several listeners.
     ///
     /// # Errors
-    /// A listener has no address, or the system refuses the thread of TLS handshakes.
+    /// As for [`Server::open`].
     pub fn bind_all(listeners: Vec<(TcpListener, ServedListener)>, context: Context) -> io::Result<Server> {
-        Server::start(listeners, context, None)
-    }
-
-    /// As [`Server::bind_all`], for a node of a cluster.
-    ///
-    /// # Errors
-    /// As for [`Server::bind_all`].
-    pub fn bind_node(
-        listeners: Vec<(TcpListener, ServedListener)>,
-        context: Context,
-        membership: Membership,
-    ) -> io::Result<Server> {
-        Server::start(listeners, membership.complete(context), Some(membership))
+        Server::prepare(listeners, context, None).open()
     }
 
     /// Stands in for a leader that has stopped, using that leader's context. Coordinator requests get NOT_COORDINATOR,
@@ -83,37 +73,65 @@ impl Server {
         listeners: Vec<(TcpListener, ServedListener)>,
         context: &Context,
     ) -> io::Result<Server> {
-        Server::start(listeners, Context { role: Role::Resigned, ..context.clone() }, None)
+        Server::bind_all(listeners, Context { role: Role::Resigned, ..context.clone() })
     }
 
-    fn start(
+    /// Starts everything but the listeners, so only requests from inside the process and from other nodes are
+    /// answered. A node of a cluster has a `membership`.
+    pub fn prepare(
         listeners: Vec<(TcpListener, ServedListener)>,
         context: Context,
         mut membership: Option<Membership>,
-    ) -> io::Result<Server> {
+    ) -> Server {
+        let context = match &membership {
+            Some(membership) => membership.complete(context),
+            None => context,
+        };
         let served = listeners.iter().map(|(_, served)| served.clone()).collect();
         let context = Arc::new(Context { listeners: served, ..context });
-        let has_tls = listeners.iter().any(|(_, served)| served.tls.is_some());
-        let handshakes =
-            has_tls.then(|| HandshakeThread::start(context.host.threads().handshakes())).transpose()?;
-        let shared = SharedByListeners {
-            open: Arc::default(),
-            budget: Arc::clone(&context.request_budget),
-            is_in_cluster: context.role.is_in_cluster(),
-        };
-        let mut tasks = Vec::with_capacity(listeners.len());
-        for (socket, served) in listeners {
-            let dispatch = Arc::new(Dispatch::new(Arc::clone(&context), served.listener));
-            let tls = served.tls.zip(handshakes.as_ref()).map(|(tls, thread)| thread.handshakes(tls));
-            tasks.push(ListenerTask::start(socket, dispatch, context.limits.clone(), shared.clone(), tls)?);
-        }
         let with_files: Vec<_> =
             context.listeners.iter().filter(|served| served.has_files()).cloned().collect();
         let reloading = (!with_files.is_empty()).then(|| tokio::spawn(reload_changed(with_files)));
         let writes_log = context.role.writes_log();
         let background = writes_log.then(|| tokio::spawn(background::run(Arc::clone(&context))));
         membership.iter_mut().for_each(|membership| membership.serve(&context));
-        Ok(Server { context, background, membership, listeners: tasks, reloading, _handshakes: handshakes })
+        Server {
+            context,
+            background,
+            membership,
+            unopened: listeners,
+            listeners: Vec::new(),
+            reloading,
+            handshakes: None,
+        }
+    }
+
+    /// Begins to accept the clients of a server from [`Server::prepare`].
+    ///
+    /// # Errors
+    /// A listener has no address, or the system refuses the thread of TLS handshakes.
+    pub fn open(mut self) -> io::Result<Server> {
+        let context = &self.context;
+        if self.unopened.iter().any(|(_, served)| served.tls.is_some()) {
+            self.handshakes = Some(HandshakeThread::start(context.host.threads().handshakes())?);
+        }
+        let shared = SharedByListeners {
+            open: Arc::default(),
+            budget: Arc::clone(&context.request_budget),
+            is_in_cluster: context.role.is_in_cluster(),
+        };
+        for (socket, served) in std::mem::take(&mut self.unopened) {
+            let dispatch = Arc::new(Dispatch::new(Arc::clone(context), served.listener));
+            let tls = served.tls.zip(self.handshakes.as_ref()).map(|(tls, thread)| thread.handshakes(tls));
+            self.listeners.push(ListenerTask::start(
+                socket,
+                dispatch,
+                context.limits.clone(),
+                shared.clone(),
+                tls,
+            )?);
+        }
+        Ok(self)
     }
 
     /// The address on which the first listener accepts.

@@ -5,6 +5,7 @@ mod manual;
 
 use crate::admin::{acl, cluster, doctor, group, health, outbox, quota, schema, top, topic, txn, user};
 use crate::arguments::secrets;
+use crate::declarations::apply;
 use crate::failure::Failure;
 use crate::output::advice::{self, Invocation};
 use crate::output::out::Out;
@@ -13,7 +14,7 @@ use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
 use crate::records::{consume, produce, redrive};
 use crate::serve::show_config;
 use crate::storage::{backup, bucket, cost, history, log, promote, restore, wal};
-use crate::{demo, import, serve};
+use crate::{demo, export, import, serve};
 use clap::builder::{PathBufValueParser, TypedValueParser, ValueParser};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use grouped_help::{Group, group_subcommands};
@@ -32,9 +33,9 @@ const GROUPS: &[Group] = &[
     ("Run a broker", &["serve", "config", "demo"]),
     ("Work with topics and records", &["topic", "produce", "consume", "redrive", "schema"]),
     ("Look after applications", &["group", "txn", "outbox", "doctor"]),
-    ("Operate a cluster", &["cluster", "top", "health", "bucket", "wal", "cost"]),
+    ("Operate a cluster", &["apply", "cluster", "top", "health", "bucket", "wal", "cost"]),
     ("Control access", &["user", "acl", "quota"]),
-    ("Migrate, back up and recover", &["import", "backup", "restore", "promote", "history", "log"]),
+    ("Migrate, back up and recover", &["import", "export", "backup", "restore", "promote", "history", "log"]),
     ("Inspect the protocol", &["explain", "decode", "encode", "tap", "apis", "errors", "site"]),
     ("Get help", &["completions", "man"]),
 ];
@@ -81,6 +82,7 @@ enum Command {
     Txn(txn::Txn),
     Outbox(outbox::Outbox),
     Doctor(doctor::Doctor),
+    Apply(Box<apply::Apply>),
     Cluster(cluster::Cluster),
     Top(top::Top),
     #[command(visible_alias = "acls")]
@@ -93,6 +95,7 @@ enum Command {
     Health(health::Health),
     Config(Box<show_config::ShowConfig>),
     Import(Box<import::Import>),
+    Export(Box<export::Export>),
     Backup(backup::Backup),
     Restore(restore::RestoreCommand),
     Promote(promote::Promote),
@@ -199,6 +202,8 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Health(command) => command.run(out),
             Command::Config(command) => command.run(out),
             Command::Import(command) => command.run(out).await,
+            Command::Export(command) => Box::pin(command.run(out)).await,
+            Command::Apply(command) => command.run(out).await,
             Command::Backup(command) => command.run(out),
             Command::Restore(command) => command.run(out),
             Command::Promote(command) => command.run(out),

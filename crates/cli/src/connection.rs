@@ -1,6 +1,7 @@
 //! How a command reaches a running cluster: its addresses, TLS and the login, and the pages of a broker.
 
 pub(crate) mod bootstrap;
+pub(crate) mod channel;
 pub(crate) mod console;
 pub(crate) mod metrics_page;
 pub(crate) mod plain_http;

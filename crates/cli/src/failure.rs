@@ -78,6 +78,11 @@ impl Failure {
         self
     }
 
+    /// Drops advice that is meant for another command.
+    pub(crate) fn without_remedy(self) -> Failure {
+        Failure { remedy: None, ..self }
+    }
+
     /// Adds a sentence after the remedy.
     pub(crate) fn also(mut self, sentence: &str) -> Failure {
         let first = self.remedy.take().map(|remedy| remedy + " ").unwrap_or_default();

@@ -161,14 +161,26 @@ impl Client {
         group: &Membership,
         offsets: &[GroupOffset],
     ) -> Result<(), ClientError> {
+        let plain =
+            |offset: &GroupOffset| CommittedOffset { offset: offset.clone(), metadata: String::new() };
+        self.commit_with_metadata(group, &Vec::from_iter(offsets.iter().map(plain))).await
+    }
+
+    /// As [`Client::commit_offsets`], with the metadata of each offset.
+    pub async fn commit_with_metadata(
+        &self,
+        group: &Membership,
+        offsets: &[CommittedOffset],
+    ) -> Result<(), ClientError> {
         let what = format!("offsets of group {:?} to be committed", group.group_id);
         self.retrying(&what, || self.commit_once(group, offsets)).await
     }
 
-    async fn commit_once(&self, group: &Membership, offsets: &[GroupOffset]) -> Result<(), ClientError> {
+    async fn commit_once(&self, group: &Membership, offsets: &[CommittedOffset]) -> Result<(), ClientError> {
         let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
-        for offset in offsets {
+        for CommittedOffset { offset, metadata } in offsets {
             let partition = OffsetCommitRequestPartition {
+                committed_metadata: Some(metadata.as_str().into()),
                 partition_index: offset.partition,
                 committed_offset: offset.offset,
                 ..Default::default()

@@ -148,9 +148,18 @@ impl Producer {
         partition: Option<i32>,
         records: Vec<Record>,
     ) -> Result<Vec<RecordMetadata>, ClientError> {
+        self.send_each(topic, records.into_iter().map(|record| (partition, record)).collect()).await
+    }
+
+    /// As [`Producer::send`], with a partition for each record. All partitions share their requests.
+    pub async fn send_each(
+        &mut self,
+        topic: &str,
+        records: Vec<(Option<i32>, Record)>,
+    ) -> Result<Vec<RecordMetadata>, ClientError> {
         self.check_usable()?;
         let found = self.client.ready_topic(topic, true).await?;
-        let mut queues = self.batches(&found, partition, records)?;
+        let mut queues = self.batches(&found, records)?;
         self.join_transaction(topic, queues.keys().copied().collect()).await?;
         let mut placed = Vec::new();
         while queues.values().any(|queue| !queue.is_empty()) {
@@ -196,22 +205,19 @@ impl Producer {
     fn batches(
         &mut self,
         topic: &Topic,
-        partition: Option<i32>,
-        records: Vec<Record>,
+        records: Vec<(Option<i32>, Record)>,
     ) -> Result<BTreeMap<i32, VecDeque<Outgoing>>, ClientError> {
         let count = topic.partitions.len() as i32;
-        if let Some(wanted) = partition {
-            topic.leader(wanted)?;
-        }
         self.spread = self.spread.wrapping_add(1);
         let turn = (self.spread % topic.partitions.len().max(1)) as i32;
         let now = now();
         let mut chosen: BTreeMap<i32, Vec<(usize, Record)>> = BTreeMap::new();
-        for (place, mut record) in records.into_iter().enumerate() {
+        for (place, (partition, mut record)) in records.into_iter().enumerate() {
             record.timestamp.get_or_insert(now);
             let by_key = || record.key.as_ref().map_or(turn, |key| murmur::partition_of(key, count));
             chosen.entry(partition.unwrap_or_else(by_key)).or_default().push((place, record));
         }
+        chosen.keys().try_for_each(|partition| topic.leader(*partition).map(drop))?;
         let mut queues = BTreeMap::new();
         for (partition, records) in chosen {
             queues.insert(partition, self.cut(&topic.name, partition, records)?);

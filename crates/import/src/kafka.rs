@@ -10,7 +10,7 @@ mod configs;
 mod differences;
 mod fetcher;
 mod finish;
-mod group_listing;
+pub(crate) mod group_listing;
 mod groups;
 mod legacy;
 mod meter;

@@ -8,6 +8,7 @@ mod output;
 mod target;
 
 pub use failure::{Cause, ImportFailure};
+pub use kafka::group_listing::{SourceGroup, list as list_groups, sees_all_groups};
 pub use kafka::{
     Contents, ImportOptions, Mode, RegistryApi, RegistryFailure, RegistryRequest, Report, SchemaOrigin,
     TopicRow, Verification, import_kafka,

@@ -5,9 +5,9 @@ mod recalls;
 mod roles;
 mod testing;
 
-use crate::config::{Config, Durability, Http, Storage};
+use crate::config::{BadConfig, Config, Durability, Http, Storage};
 use crate::error::{BrokerFailure, StartError};
-use crate::node::{Node, stand_by};
+use crate::node::{Node, Preparation, stand_by};
 use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{Environment, start_host};
 use expiring::Expiring;
@@ -57,6 +57,15 @@ impl Broker {
     /// # Errors
     /// The configuration is invalid, the address is in use, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
+        Broker::start_prepared(config, None)
+    }
+
+    /// As [`Broker::start`], with work that precedes the first client.
+    #[doc(hidden)]
+    pub fn start_prepared(config: &Config, preparation: Option<&Preparation>) -> Result<Broker, StartError> {
+        if config.apply.is_some() && preparation.is_none() {
+            return Err(BadConfig::new("ottla.apply", "only `ottla serve` applies files").into());
+        }
         let sockets = Sockets::bind(config, &[], None)?;
         let http = HttpSockets::bind(config, &sockets)?;
         let listeners = sockets.listeners();
@@ -75,7 +84,7 @@ impl Broker {
             Sockets { http, ..sockets },
             &listeners,
         )?;
-        Broker::serve(config.clone(), environment, Faults::default(), start)
+        Broker::serve(config.clone(), environment, Faults::default(), start, preparation)
     }
 
     /// Starts serving an open log. If a replica's role ends before it has joined the cluster, it moves on to the next.
@@ -84,10 +93,11 @@ impl Broker {
         environment: Environment,
         faults: Faults,
         mut start: RoleStart,
+        preparation: Option<&Preparation>,
     ) -> Result<Broker, StartError> {
         loop {
             let RoleStart { host, sockets, connections } = start;
-            let node = Node::start(&config, &sockets, host, &faults, &environment)?;
+            let node = Node::start(&config, &sockets, host, &faults, &environment, preparation)?;
             if let Some(server) = &node.server {
                 server.adopt(connections.and_then(Expiring::take).unwrap_or_default());
                 let names = sockets.kafka.iter().map(|(_, served)| served.name().to_owned());
@@ -175,7 +185,7 @@ impl Broker {
         let Broker { config, sockets, environment, faults, node, .. } = self;
         let _standby = stand_by(&config, &sockets.http, &environment.health)?;
         let start = next_role(&config, &environment, node, sockets, None)?;
-        Broker::serve(config, environment, faults, start)
+        Broker::serve(config, environment, faults, start, None)
     }
 
     /// Stops the broker: it reads no more requests, sends the responses in progress, and closes the log.

@@ -152,6 +152,8 @@ pub struct Config {
     pub trace: Option<usize>,
     /// What `ottla serve` logs.
     pub log: LogConfig,
+    /// The file or folder that `ottla serve` applies before it accepts clients.
+    pub apply: Option<PathBuf>,
     /// Broker configuration under Kafka's names.
     pub broker: BTreeMap<String, String>,
     /// Where each key was set.
@@ -186,6 +188,7 @@ impl Default for Config {
             cores: None,
             trace: None,
             log: LogConfig::default(),
+            apply: None,
             broker: BTreeMap::new(),
             sources: BTreeMap::new(),
             ignored: BTreeMap::new(),

@@ -20,6 +20,7 @@ pub use config::{
     without_unit,
 };
 pub use error::{BrokerFailure, StartError, TestError};
+pub use node::Preparation;
 pub use offline::OfflineLog;
 pub use storage::connect_wal;
 pub use users::{NewUser, UserFolder, UserView};

@@ -13,6 +13,7 @@ use ottla_core::config::Settings;
 use ottla_store::{LogReader, OpenError};
 use std::io;
 use std::net::TcpListener;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
@@ -27,6 +28,9 @@ pub(crate) const JOIN_PATIENCE: Duration = Duration::from_secs(10);
 /// How long a stopped leader keeps responding with `NOT_COORDINATOR`. An Apache Kafka broker does so for up to one
 /// heartbeat (2 s). A transactional kafka-python 3 producer hangs if its coordinator refuses connections instead.
 const RESIGNED_TIME: Duration = Duration::from_secs(2);
+
+/// Work on a node that has its state, and accepts no client yet.
+pub type Preparation = dyn Fn(Arc<Context>) -> Pin<Box<dyn Future<Output = Result<(), BadConfig>>>> + Sync;
 
 #[derive(Debug)]
 pub(crate) struct Node {
@@ -61,6 +65,7 @@ impl Node {
         host: NodeHost,
         faults: &Faults,
         environment: &Environment,
+        preparation: Option<&Preparation>,
     ) -> Result<Node, StartError> {
         let (mut node, log) = Node::new(host, environment.health.clone())?;
         let host = log.host.clone();
@@ -72,6 +77,7 @@ impl Node {
                 served = serve(config, log, sockets, node.key.clone(), faults, environment) => Some(served),
             }
         });
+        let served = served.map(|prepared| node.open(prepared?, preparation));
         node.server = match served {
             // Peek first: a failing leader drops its callers before it reports why, but rejects a peek only afterwards.
             Some(Err(_)) if node.block_on(host.peek(|_, _, _| ())).is_err() && node.has_next_role() => None,
@@ -80,6 +86,15 @@ impl Node {
         #[cfg(feature = "http")]
         node.start_web(config, sockets).map_err(server_error)?;
         Ok(node)
+    }
+
+    fn open(&self, server: Server, preparation: Option<&Preparation>) -> Result<Server, StartError> {
+        if let Some(prepare) = preparation {
+            let context = server.context();
+            outside_any_runtime(|| self.handle.block_on(prepare(Arc::clone(context))))?;
+        }
+        let _entered = self.handle.enter();
+        server.open().map_err(server_error)
     }
 
     fn new(NodeHost { running, key }: NodeHost, health: NodeHealth) -> Result<(Node, OpenLog), StartError> {
@@ -349,11 +364,7 @@ async fn serve(
         .await
         .map_err(|gone| server_error(io::Error::other(gone)))?;
     let listeners = register_all(&sockets.kafka).map_err(server_error)?;
-    match membership {
-        Some(membership) => Server::bind_node(listeners, context, membership),
-        None => Server::bind_all(listeners, context),
-    }
-    .map_err(server_error)
+    Ok(Server::prepare(listeners, context, membership))
 }
 
 /// The server gets its own runtime, because the node's runtime shuts down before the log is closed.

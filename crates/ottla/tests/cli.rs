@@ -6,9 +6,11 @@
 
 mod admin;
 mod advice;
+mod apply;
 mod closed_output;
 mod connection;
 mod doctor;
+mod export;
 mod groups;
 mod operating;
 mod records;
@@ -210,7 +212,11 @@ fn a_group_reads_on_from_what_it_printed() {
 
 /// Leaves a transaction open, with one record.
 async fn leave_open(world: &TestBroker, id: &str) -> Producer {
-    let client = Client::connect(&world.0.address().to_string()).await.unwrap();
+    leave_open_on(&world.0, id).await
+}
+
+async fn leave_open_on(broker: &Broker, id: &str) -> Producer {
+    let client = Client::connect(&broker.address().to_string()).await.unwrap();
     let options = ProducerOptions {
         transactional_id: Some(id.to_owned()),
         transaction_timeout: Duration::from_secs(900),

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
 mod access_control;
+mod apply;
 mod backlog;
 mod backup_end;
 mod copies;

@@ -1,6 +1,7 @@
 //! Quotes names, and writes the SQL that sets up an outbox.
 
 use crate::config::OutboxConfig;
+use crate::status::InputPosition;
 use ottla_text::shell_word;
 use std::collections::BTreeSet;
 
@@ -99,6 +100,21 @@ pub fn setup(config: &OutboxConfig, role: &str) -> String {
          GRANT SELECT, INSERT, UPDATE, DELETE ON ottla.offsets TO {role};\n\
          COMMIT;\n"
     )
+}
+
+/// Moves rows of `ottla.offsets`, each from its offset to the other one. It fails, and changes nothing, unless all rows
+/// are still where they were. So running it twice does no harm.
+pub fn move_offsets(moves: &[(InputPosition, i64)]) -> String {
+    let update = |(row, to): &(InputPosition, i64)| {
+        let [group, topic] = [&row.group, &row.topic].map(|name| literal(name));
+        let InputPosition { partition, offset, .. } = row;
+        format!(
+            "UPDATE ottla.offsets SET next_offset = {to}, previous_offset = {to}\n    \
+             WHERE (group_id, topic, partition, next_offset) = ({group}, {topic}, {partition}, {offset});\n\
+             IF NOT FOUND THEN RAISE 'the position of % in partition {partition} of % is no longer {offset}', {group}, {topic}; END IF;"
+        )
+    };
+    block(&Vec::from_iter(moves.iter().map(update)).join("\n"))
 }
 
 /// Runs statements of PL/pgSQL. They may contain any name, so their quotes must occur nowhere inside.

@@ -4,7 +4,7 @@ use super::AnswerError;
 use super::common::token_caller;
 use crate::context::Context;
 use crate::security::audit;
-use crate::security::authorizer::Resource;
+use crate::security::authorizer::{Resource, STARTUP_PRINCIPAL};
 use crate::session::Session;
 use bytes::Bytes;
 use ottla_core::delegation_tokens::{CreateToken, ExpireToken};
@@ -77,7 +77,7 @@ fn check(
     if owner != session.principal() && !rights.allows(Operation::CreateTokens, Resource::User(owner)) {
         return Err(ErrorCode::DELEGATION_TOKEN_AUTHORIZATION_FAILED);
     }
-    if request.renewers.iter().any(|renewer| &*renewer.principal_type != USER) {
+    if owner == STARTUP_PRINCIPAL || request.renewers.iter().any(|renewer| &*renewer.principal_type != USER) {
         return Err(ErrorCode::INVALID_PRINCIPAL_TYPE);
     }
     token_caller::check_on(ctx)

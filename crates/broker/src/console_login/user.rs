@@ -2,14 +2,14 @@
 
 use crate::context::Context;
 use crate::security::audit;
-use crate::security::authorizer::Resource;
+use crate::security::authorizer::{Resource, STARTUP_PRINCIPAL};
 use crate::security::listeners::Listener;
 use crate::session::Session;
 use ottla_core::Author;
 use ottla_types::acl::Operation;
 use ottla_wire::Text;
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 /// The name of the console in the field `listener` of the audit log.
@@ -32,6 +32,11 @@ impl LocalUser {
         };
         let listener = Listener { name, ..Listener::plaintext(ctx.advertised().clone()) };
         LocalUser { ctx: Arc::clone(ctx), session: Arc::new(Session::new(Arc::new(listener), address)) }
+    }
+
+    /// The node itself, as it applies its files at the start. It may do everything.
+    pub fn startup(ctx: &Arc<Context>) -> LocalUser {
+        LocalUser::anonymous(ctx, (Ipv4Addr::LOCALHOST, 0).into()).authenticated_as(STARTUP_PRINCIPAL)
     }
 
     /// The same client after it has proved that it is this principal, `Type:name`.

@@ -15,6 +15,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
+/// The principal of a node that applies its own files. It may do everything. No login yields this type of principal.
+pub(crate) const STARTUP_PRINCIPAL: &str = "Ottla:startup";
+
 /// A resource that an operation is done on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource<'a> {
@@ -116,7 +119,7 @@ impl Authorizer {
         let super_users = text("super.users");
         let super_users = super_users.split(';').map(str::trim).filter(|name| !name.is_empty());
         let rules = Rules {
-            super_users: super_users.map(str::to_owned).collect(),
+            super_users: super_users.chain([STARTUP_PRINCIPAL]).map(str::to_owned).collect(),
             allow_everyone: text("allow.everyone.if.no.acl.found").trim().eq_ignore_ascii_case("true"),
             ..Rules::default()
         };

@@ -1,8 +1,8 @@
 //! `ottla acl`: lists, adds and removes ACLs, and explains a decision with the broker's own index (S-403).
 
 mod explain;
-mod flags;
-mod requests;
+pub(crate) mod flags;
+pub(crate) mod requests;
 
 use crate::connection::Connect;
 use crate::failure::Failure;

@@ -6,7 +6,7 @@ mod description;
 mod lag;
 mod reset;
 mod saved_offsets;
-mod share_offsets;
+pub(crate) mod share_offsets;
 
 use super::configs::Resource;
 use crate::connection::Connect;

@@ -3,6 +3,7 @@
 mod settings;
 
 use crate::connection::Connect;
+use crate::connection::channel::Channel;
 use crate::failure::{Failure, refused};
 use crate::output::advice::with_connection;
 use crate::output::out::Out;
@@ -12,6 +13,7 @@ use ottla_admin::outboxes;
 use ottla_client::{Client, Node};
 use ottla_outbox::status::{Action, InputPosition, State, Status};
 use ottla_wire::ErrorCode;
+use ottla_wire::messages::IncrementalAlterConfigsRequest;
 use serde_json::json;
 use settings::{Alter, Changes, Create, Sql};
 use std::time::Duration;
@@ -167,7 +169,15 @@ impl Outbox {
 }
 
 async fn send(client: &Client, name: &str, action: Action, changes: Changes) -> Result<(), Failure> {
-    for result in client.call(Node::Any, outboxes::act(name, action, &changes)).await?.responses {
+    send_request(client, name, outboxes::act(name, action, &changes)).await
+}
+
+pub(crate) async fn send_request(
+    channel: &impl Channel,
+    name: &str,
+    request: IncrementalAlterConfigsRequest,
+) -> Result<(), Failure> {
+    for result in channel.send(request).await?.responses {
         match (ErrorCode(result.error_code), result.error_message.as_deref()) {
             (ErrorCode::INVALID_REQUEST, Some(why)) => return Err(Failure::new(why)),
             (code, why) => refused(code.0, "IncrementalAlterConfigs", || format!("outbox {name}"), why)
@@ -267,8 +277,8 @@ fn delete(status: &Status, keep_slot: bool) -> (Action, String) {
     (if keep_slot { Action::Forget } else { Action::Delete }, outcome.to_owned())
 }
 
-async fn statuses(client: &Client) -> Result<Vec<Status>, Failure> {
-    let response = client.call(Node::Any, outboxes::describe()).await?;
+pub(crate) async fn statuses(channel: &impl Channel) -> Result<Vec<Status>, Failure> {
+    let response = channel.send(outboxes::describe()).await?;
     if response
         .results
         .iter()

@@ -2,6 +2,7 @@
 
 use crate::arguments::name_and_value;
 use crate::connection::Connect;
+use crate::connection::channel::Channel;
 use crate::failure::{Failure, refused};
 use crate::output::out::Out;
 use clap::{Args, Subcommand};
@@ -163,7 +164,7 @@ impl Delete {
     }
 }
 
-fn check_key(entity: &Entity, key: &str) -> Result<(), Failure> {
+pub(crate) fn check_key(entity: &Entity, key: &str) -> Result<(), Failure> {
     let keys = quotas::keys_of(entity);
     if keys.contains(&key) {
         return Ok(());
@@ -173,8 +174,8 @@ fn check_key(entity: &Entity, key: &str) -> Result<(), Failure> {
         .suggest(key, keys))
 }
 
-async fn describe(client: &Client) -> Result<BTreeMap<Entity, Limits>, Failure> {
-    let answer = client.call(Node::Any, quotas::describe_all()).await?;
+pub(crate) async fn describe(channel: &impl Channel) -> Result<BTreeMap<Entity, Limits>, Failure> {
+    let answer = channel.send(quotas::describe_all()).await?;
     let about = || "all quotas".to_owned();
     refused(answer.error_code, "DescribeClientQuotas", about, answer.error_message.as_deref())?;
     Ok(quotas::read(&answer))

@@ -2,7 +2,7 @@
 
 mod delete;
 mod diff;
-mod file;
+pub(crate) mod file;
 mod list;
 mod register;
 mod settings;

@@ -1,6 +1,6 @@
 //! `ottla topic`: lists, creates, changes and deletes topics.
 
-mod offsets;
+pub(crate) mod offsets;
 mod repair_end;
 mod undelete;
 

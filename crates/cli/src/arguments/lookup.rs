@@ -57,10 +57,10 @@ impl TopicSelection {
     }
 }
 
-type NameFilter = Box<dyn Fn(&str) -> bool + Send>;
+pub(crate) type NameFilter = Box<dyn Fn(&str) -> bool + Send>;
 
 /// Takes the dialect of subscriptions, RE2/J. Kafka's tools take that of Java, so it gets what RE2/J refuses.
-fn whole_match(text: &str) -> Result<NameFilter, Failure> {
+pub(crate) fn whole_match(text: &str) -> Result<NameFilter, Failure> {
     if let Ok(pattern) = Re2Pattern::compile(text, Alphabet::Ascii) {
         return Ok(Box::new(move |name| pattern.matches(name)));
     }

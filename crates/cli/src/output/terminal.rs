@@ -3,7 +3,7 @@
 use super::advice::with_connection;
 use ottla_wire::explain::{escape_line, escape_lines, is_unprintable};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::sync::mpsc;
 use std::time::Duration;
 
@@ -14,6 +14,16 @@ const LAST_WAIT: Duration = Duration::from_secs(2);
 pub(crate) fn say(text: impl AsRef<str>) {
     // `eprintln!` panics if the reader has closed standard error.
     let _ = writeln!(io::stderr(), "ottla: {}", escape_line(&with_connection(text.as_ref())));
+}
+
+/// Asks the user at the terminal whether to continue. False without a terminal.
+pub(crate) fn confirm(warning: &str) -> bool {
+    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        return false;
+    }
+    say(format!("{warning}. Type yes to continue"));
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).is_ok() && answer.trim().eq_ignore_ascii_case("yes")
 }
 
 /// Does the last output of a process on a thread of its own, and gives up after two seconds: standard output or error

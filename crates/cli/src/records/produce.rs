@@ -24,7 +24,6 @@ use ottla_client::{Client, Compression, Producer, ProducerOptions, Record, Recor
 use ottla_wire::ErrorCode;
 use serde_json::json;
 use serializer::{SchemaFlags, Serializers};
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
@@ -84,6 +83,9 @@ pub(crate) struct Produce {
     /// Send to this partition instead of partitioning by key.
     #[arg(short, long, value_name = "NUMBER", allow_negative_numbers = true)]
     partition: Option<i32>,
+    /// Whose default hash chooses the partition of a key. A tombstone only works in the partition of its key's records.
+    #[arg(long, value_enum, value_name = "CLIENT", default_value_t = Partitioner::Java, conflicts_with_all = ["partition", "keep_partitions"])]
+    partitioner: Partitioner,
     /// Add a header to every record; may be repeated.
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = name_and_value)]
     header: Vec<(String, String)>,
@@ -110,6 +112,8 @@ pub(crate) struct Produce {
     requires_key: bool,
     #[arg(skip)]
     serializers: Serializers,
+    #[arg(skip)]
+    partition_count: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -120,6 +124,26 @@ enum InputForm {
     Json,
     /// Each file, or all of standard input, is one value.
     Whole,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Partitioner {
+    /// murmur2, as in the Java client, Kafka Streams, franz-go, KafkaJS and outboxes.
+    #[value(alias = "murmur2")]
+    Java,
+    /// CRC-32, as in librdkafka, kcat and the Python, Go and .NET clients that are built on it.
+    #[value(alias = "crc32")]
+    Librdkafka,
+}
+
+impl Partitioner {
+    /// None leaves the choice to the producer.
+    fn choose(self, key: &[u8], partitions: u32) -> Option<i32> {
+        match self {
+            Partitioner::Java => None,
+            Partitioner::Librdkafka => crc32fast::hash(key).checked_rem(partitions).map(u32::cast_signed),
+        }
+    }
 }
 
 fn delimiter(text: &str) -> Result<Bytes, String> {
@@ -148,6 +172,7 @@ impl Produce {
             input.split = Split::Json(Bytes::new());
         }
         self.prepare_topic(&client).await?;
+        self.partition_count = client.topic(&self.topic, false).await?.partitions.len() as u32;
         let options = ProducerOptions {
             transactional_id: self.transactional_id.clone(),
             compression: Compression::from_name(&self.compression).unwrap_or_default(),
@@ -270,16 +295,14 @@ impl Produce {
         records: Vec<(Option<i32>, Record)>,
         out: &mut Out,
     ) -> Result<(), Failure> {
-        let mut by_partition: BTreeMap<_, (Vec<usize>, Vec<Record>)> = BTreeMap::new();
-        for (index, (partition, record)) in records.into_iter().enumerate() {
-            by_partition.entry(partition).or_default().extend([(index, record)]);
-        }
-        let mut offsets = Vec::new();
-        for (partition, (indexes, records)) in by_partition {
-            offsets.extend(indexes.into_iter().zip(producer.send(&self.topic, partition, records).await?));
-        }
-        offsets.sort_by_key(|(index, _)| *index);
-        offsets.into_iter().try_for_each(|(_, placed)| self.print(placed, out))?;
+        let place = |(partition, record): (Option<i32>, Record)| {
+            (
+                partition.or_else(|| self.partitioner.choose(record.key.as_deref()?, self.partition_count)),
+                record,
+            )
+        };
+        let offsets = producer.send_each(&self.topic, records.into_iter().map(place).collect()).await?;
+        offsets.into_iter().try_for_each(|placed| self.print(placed, out))?;
         Ok(out.flush()?)
     }
 

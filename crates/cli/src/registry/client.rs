@@ -126,6 +126,14 @@ impl RegistryError {
     }
 }
 
+/// None if the subject, the version, the id or the route does not exist.
+pub(crate) fn if_found<T>(result: Result<T, RegistryError>) -> Result<Option<T>, RegistryError> {
+    match result {
+        Err(error) if error.is_not_found() => Ok(None),
+        result => result.map(Some),
+    }
+}
+
 impl From<RegistryError> for Failure {
     fn from(error: RegistryError) -> Failure {
         error.failure

@@ -68,6 +68,17 @@ impl RegistryFlags {
 }
 
 impl Locator {
+    /// The registry of a second cluster, to which neither the usual flags nor the variable apply.
+    pub(crate) fn of_other_cluster(
+        flag: &str,
+        list: Option<&str>,
+        cluster: &ClusterAccess,
+    ) -> Result<Locator, Failure> {
+        let (has_tls, _) = Security::protocol(&cluster.properties)?;
+        let urls = list.map(|list| settings::parse_urls(flag, list, has_tls)).transpose()?;
+        Ok(Locator { urls, ca: None, cluster: cluster.clone() })
+    }
+
     /// Whether the flag or the variable names the registry.
     pub(crate) fn has_url(&self) -> bool {
         self.urls.is_some()

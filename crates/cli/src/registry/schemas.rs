@@ -7,6 +7,7 @@ use crate::output::advice::last_argument;
 use ottla_registry_formats::limits::{MAX_IMPORTS, MAX_TOTAL_BYTES};
 use ottla_registry_formats::{Import, Schema, Source, Strictness};
 use ottla_types::registry::SchemaType;
+use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -42,6 +43,13 @@ pub(crate) struct SubjectVersion {
     pub(crate) guid: Option<String>,
     #[serde(flatten)]
     pub(crate) body: SchemaBody,
+}
+
+/// Whether a subject would accept a schema, and why not.
+#[derive(Deserialize)]
+pub(crate) struct Verdict {
+    pub(crate) is_compatible: bool,
+    pub(crate) messages: Option<Vec<String>>,
 }
 
 /// A step of the search through references.
@@ -89,6 +97,33 @@ impl SchemaBody {
 }
 
 impl RegistryClient {
+    /// Compares a schema with the versions that the subject's level names. The subject need not exist.
+    pub(crate) async fn check(&self, subject: &str, body: &SchemaBody) -> Result<Verdict, RegistryError> {
+        match self.check_against(subject, None, body).await {
+            Err(error) if error.code() == Some(code::NO_SUBJECT) => {
+                self.parse(body, subject).await.map(|_| Verdict { is_compatible: true, messages: None })
+            }
+            // Older registries have only the route with a version.
+            Err(error) if matches!(error.code(), Some(404 | 405)) => {
+                self.check_against(subject, Some(Version::Latest), body).await
+            }
+            verdict => verdict,
+        }
+    }
+
+    pub(crate) async fn check_against(
+        &self,
+        subject: &str,
+        version: Option<Version>,
+        body: &SchemaBody,
+    ) -> Result<Verdict, RegistryError> {
+        let version = version.map(|version| version.to_string());
+        let path = Vec::from_iter(
+            ["compatibility", "subjects", subject, "versions"].into_iter().chain(version.as_deref()),
+        );
+        self.call(Request::new(Method::POST, &path).flag("verbose", true).body(&body.to_json())).await
+    }
+
     pub(crate) async fn version(
         &self,
         subject: &str,

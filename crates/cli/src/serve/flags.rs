@@ -67,6 +67,9 @@ pub(crate) struct ServeArgs {
     /// A Kafka server.properties file, or a TOML file with these flags and a [broker] table of Kafka settings
     #[arg(long, value_name = "FILE", env = "OTTLA_CONFIG")]
     pub(super) config: Option<PathBuf>,
+    /// Before accepting clients, create and update what this YAML file or folder declares; see `ottla apply`
+    #[arg(long, value_name = "PATH", env = "OTTLA_APPLY")]
+    pub(super) apply: Option<PathBuf>,
     /// Record the last N requests and responses on every connection, including their bytes, for viewing over HTTP
     #[arg(long, value_name = "N", env = "OTTLA_TRACE", num_args = 0..=1, default_missing_value = DEFAULT_RING)]
     pub(super) trace: Option<usize>,

@@ -90,6 +90,7 @@ fn merge_flags(config: &mut Config, args: &ServeArgs) -> Result<(), BadConfig> {
     config.bucket_endpoint = args.bucket_endpoint.clone().or(config.bucket_endpoint.take());
     args.wal.apply(config);
     config.archive |= args.archive;
+    config.apply = args.apply.clone().or(config.apply.take());
     config.zone = args.zone.clone().or(config.zone.take());
     config.listen_internal = args.listen_internal.clone().or(config.listen_internal.take());
     config.advertise_internal = args.advertise_internal.clone().or(config.advertise_internal.take());

@@ -2,6 +2,7 @@
 
 use super::logging::Logging;
 use super::{failed, refused, systemd};
+use crate::declarations::startup;
 use crate::signals::{reload_signal, stop_signal};
 use ottla_node::{Broker, BrokerFailure, Config, StartError};
 use std::fmt::Write;
@@ -54,7 +55,7 @@ async fn start(config: Config, previous: Option<Broker>) -> Result<Broker, Start
     let no_thread = |source| StartError::System { what: "a thread", source };
     std::thread::Builder::new()
         .spawn(move || {
-            drop(sender.send(previous.map_or_else(|| Broker::start(&config), Broker::into_next_role)))
+            drop(sender.send(previous.map_or_else(|| startup::start(&config), Broker::into_next_role)))
         })
         .map_err(no_thread)?;
     started.await.map_err(|ended| no_thread(std::io::Error::other(ended)))?

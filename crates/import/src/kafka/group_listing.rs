@@ -13,16 +13,24 @@ const UNUSED_GROUP: &str = "\u{1f50e} a group that does not exist";
 /// The versions of Metadata that report the user's rights on the cluster.
 const METADATA_WITH_RIGHTS: Versions = Versions::new(8, 10);
 
-pub(super) struct SourceGroup {
-    pub(super) id: String,
-    pub(super) is_share: bool,
+/// A group as its coordinator lists it.
+#[derive(Debug)]
+pub struct SourceGroup {
+    /// Its name.
+    pub id: String,
+    /// It is a share group.
+    pub is_share: bool,
     /// It uses the protocol of KIP-848.
     pub(super) is_consumer: bool,
-    pub(super) has_members: bool,
+    /// It is neither empty nor dead.
+    pub has_members: bool,
 }
 
 /// The groups of each coordinator.
-pub(super) async fn list(client: &Client) -> Result<Vec<(Node, Vec<SourceGroup>)>, ClientError> {
+///
+/// # Errors
+/// A coordinator fails, is absent, or has moved meanwhile.
+pub async fn list(client: &Client) -> Result<Vec<(Node, Vec<SourceGroup>)>, ClientError> {
     let before = coordinators(client).await?;
     let mut groups = Vec::new();
     for broker in client.brokers().await? {
@@ -65,7 +73,10 @@ async fn list_at(client: &Client, broker: Node) -> Result<Vec<SourceGroup>, Clie
 }
 
 /// Kafka silently leaves a group out of the list unless the user may describe it, or the cluster.
-pub(super) async fn sees_all_groups(client: &Client) -> Result<bool, ClientError> {
+///
+/// # Errors
+/// The cluster cannot be reached.
+pub async fn sees_all_groups(client: &Client) -> Result<bool, ClientError> {
     let request = MetadataRequest {
         topics: Some(Vec::new()),
         include_cluster_authorized_operations: true,

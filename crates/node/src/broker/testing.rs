@@ -206,6 +206,7 @@ impl Broker {
             start_host(&self.config, &self.environment)?,
             &self.faults,
             &self.environment,
+            None,
         )?;
         Ok(())
     }

@@ -224,6 +224,14 @@ pub const FLAG_KEYS: &[FlagKey] = &[
         "the file to append the audit log to, as JSON lines",
         field!(log.audit_file, show_path, parse_path),
     ),
+    flag(
+        "apply",
+        "ottla.apply",
+        Kind::Text,
+        "a YAML file of topics, users, ACLs, quotas, schemas and outboxes, or a folder of such files, which `ottla \
+         serve` applies before it accepts clients",
+        field!(apply, show_path, parse_path),
+    ),
 ];
 
 impl FlagKey {

@@ -146,3 +146,11 @@ fn a_value_that_looks_like_syntax_needs_quotes() {
         assert_eq!(found, format!("{{\"t\":\"{value}\"}}\n"));
     }
 }
+
+#[test]
+fn the_partitioner_of_librdkafka_uses_the_crc_of_the_key() {
+    let broker = TestBroker::new();
+    broker.out("topic create t -p 7", "");
+    let placed = broker.out("produce t -K : -v --partitioner librdkafka", "123456789:\nalice:\nbob:\n");
+    assert_eq!(placed, "partition 5 offset 0\npartition 5 offset 1\npartition 2 offset 0\n");
+}

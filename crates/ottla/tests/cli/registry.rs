@@ -16,29 +16,39 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
 
-const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#;
+pub(super) const ORDER: &str = r#"{"type":"record","name":"Order","fields":[{"name":"id","type":"long"}]}"#;
 
 /// A broker with the topic `t`, and the folder in which the commands run.
-struct World {
-    broker: Broker,
-    folder: TempDir,
+pub(super) struct World {
+    pub(super) broker: Broker,
+    pub(super) folder: TempDir,
     /// The value of OTTLA_REGISTRY_URL.
-    registry: String,
+    pub(super) registry: String,
 }
 
 impl World {
-    fn new() -> World {
+    pub(super) fn new() -> World {
         World::of(Broker::in_memory())
     }
 
-    fn of(builder: Builder) -> World {
+    pub(super) fn of(builder: Builder) -> World {
         let broker = builder.http("127.0.0.1:0").start().unwrap();
         let registry = format!("http://{}/registry", broker.http_address().unwrap());
         World { broker, folder: tempfile::tempdir().unwrap(), registry }
     }
 
+    /// Every client is a super user, also on the registry's own address.
+    pub(super) fn with_authorizer() -> World {
+        let builder = Broker::in_memory()
+            .registry("127.0.0.1:0")
+            .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+            .set("super.users", "User:ANONYMOUS");
+        let world = World::of(builder);
+        World { registry: world.broker.registry_url().unwrap(), ..world }
+    }
+
     /// With [`ORDER`] as `t-value`, and the record `{"id":1}` in `t`.
-    fn with_order() -> World {
+    pub(super) fn with_order() -> World {
         let world = World::new();
         world.out("topic create t", "");
         world.out("schema register t-value", ORDER);
@@ -46,35 +56,35 @@ impl World {
         world
     }
 
-    fn write(&self, name: &str, content: impl AsRef<[u8]>) {
+    pub(super) fn write(&self, name: &str, content: impl AsRef<[u8]>) {
         std::fs::write(self.folder.path().join(name), content).unwrap();
     }
 
-    fn command(&self, line: &str) -> Command {
+    pub(super) fn command(&self, line: &str) -> Command {
         let mut command = command(&self.broker.address().to_string(), line);
         command.current_dir(self.folder.path()).env("OTTLA_REGISTRY_URL", &self.registry);
         command
     }
 
-    fn run(&self, line: &str, input: &str) -> CommandResult {
+    pub(super) fn run(&self, line: &str, input: &str) -> CommandResult {
         finish(self.command(line).spawn().unwrap(), input)
     }
 
     /// The output of a command that must succeed without a remark.
-    fn out(&self, line: &str, input: &str) -> String {
+    pub(super) fn out(&self, line: &str, input: &str) -> String {
         let ended = self.run(line, input);
         assert!(ended.status == 0 && ended.err.is_empty(), "{line}: {ended:?}");
         ended.out
     }
 
     /// The only line on standard error of a command that must fail.
-    fn err(&self, line: &str, input: &str) -> String {
+    pub(super) fn err(&self, line: &str, input: &str) -> String {
         let ended = self.run(line, input);
         assert!(ended.status != 0 && ended.err.lines().count() == 1, "{line}: {ended:?}");
         ended.err
     }
 
-    fn json(&self, line: &str) -> Value {
+    pub(super) fn json(&self, line: &str) -> Value {
         serde_json::from_str(&self.out(&format!("{line} -o json"), "")).unwrap()
     }
 

@@ -206,7 +206,8 @@ impl Cluster {
         let membership = Membership::join(&node.host, &reader, options, internal).await?;
         let options = ContextOptions::new(served.advertised().clone(), "bucket");
         let context = Context::new(node.host.clone(), reader, options).await.unwrap();
-        node.server = Some(Server::bind_node(vec![(socket, served)], context, membership).unwrap());
+        node.server =
+            Some(Server::prepare(vec![(socket, served)], context, Some(membership)).open().unwrap());
         Ok(())
     }
 

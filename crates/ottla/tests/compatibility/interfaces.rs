@@ -146,6 +146,7 @@ fn workspace() -> TempDir {
     write("1.avsc", br#""int""#);
     write("2.avsc", br#""long""#);
     write("number", b"7");
+    write("topics.yaml", b"topics: [{name: applied}]");
     write("request.hex", b"00000013000c000400000000ffff000100000000010000");
     write("client.properties", LOGIN.as_bytes());
     fs::create_dir(workspace.path().join("stopped")).unwrap();

@@ -228,3 +228,23 @@ fn a_password_that_is_applied_before_every_start_undoes_no_later_change() {
     apply();
     assert!(!logs_in("rotated"));
 }
+
+#[test]
+fn apply_notices_a_changed_password_and_does_not_lock_out_its_own_user() {
+    let world = World::new();
+    let write = |name: &str, text: &str| fs::write(world.folder.path().join(name), text).unwrap();
+    let users = "users: [{name: alice, password_file: password}, {name: bob, password_file: input}]\n";
+    write("all.yaml", &format!("{users}acls: [{{principal: User:alice, operations: [all], cluster: true}}]"));
+    world.succeeds("apply all.yaml");
+    let alice = world.alice("SCRAM-SHA-512");
+    world.succeeds(&format!("apply all.yaml --dry-run {alice}"));
+    write("input", "rotated\n");
+    world.fails(&format!("apply all.yaml --dry-run {alice}"), 3, "1 change");
+    assert!(world.succeeds(&format!("apply all.yaml {alice}")).starts_with("~ user bob: password\n"));
+    world.succeeds(&format!("apply all.yaml --dry-run {alice}"));
+
+    write("none.yaml", "users: []\nacls: []\n");
+    world.fails(&format!("apply none.yaml --prune users {alice}"), 1, "your own user");
+    world.fails(&format!("apply none.yaml --prune acls {alice}"), 1, "can lock you out");
+    assert_eq!((world.rows("user list").len(), world.rows("acl list").len()), (2, 1));
+}

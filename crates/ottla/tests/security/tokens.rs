@@ -138,6 +138,11 @@ fn s_166_s_169_owners_and_renewers_see_a_token_and_others_do_not() {
     };
     assert_eq!(alice.call(&for_other("admin", "User"), 3).error_code, 65);
     assert_eq!(admin.call(&for_other("bob", "Group"), 3).error_code, 67);
+    let for_broker = CreateDelegationTokenRequest {
+        owner_principal_type: Some("Ottla".into()),
+        ..for_other("startup", "User")
+    };
+    assert_eq!(admin.call(&for_broker, 3).error_code, 67);
     let for_bob = admin.call(&for_other("bob", "User"), 3);
     assert_eq!((for_bob.error_code, &*for_bob.principal_name), (0, "bob"));
     assert_eq!(described(&mut alice, None).len(), 2);

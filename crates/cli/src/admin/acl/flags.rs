@@ -11,57 +11,57 @@ pub(super) const RESOURCES: &str = "resources";
 
 #[derive(Args)]
 #[group(id = RESOURCES)]
-pub(super) struct ResourceFlags {
+pub(crate) struct ResourceFlags {
     /// A topic; '*' matches all topics.
     #[arg(short, long, value_name = "NAME", help_heading = "Resources")]
-    topic: Vec<String>,
+    pub(crate) topic: Vec<String>,
     /// A group.
     #[arg(short, long, value_name = "NAME", help_heading = "Resources")]
-    group: Vec<String>,
+    pub(crate) group: Vec<String>,
     /// A transactional id.
     #[arg(long, value_name = "ID", help_heading = "Resources")]
-    transactional_id: Vec<String>,
+    pub(crate) transactional_id: Vec<String>,
     /// The cluster.
     #[arg(long, help_heading = "Resources")]
-    cluster: bool,
+    pub(crate) cluster: bool,
     /// A delegation token.
     #[arg(long, value_name = "ID", help_heading = "Resources")]
-    delegation_token: Vec<String>,
+    pub(crate) delegation_token: Vec<String>,
     /// A user, as the owner of delegation tokens.
     #[arg(long, value_name = "User:NAME", help_heading = "Resources")]
-    user_principal: Vec<String>,
+    pub(crate) user_principal: Vec<String>,
 }
 
 #[derive(Args)]
-pub(super) struct AclFlags {
+pub(crate) struct AclFlags {
     /// The principal that the ACLs apply to; 'User:*' matches everyone. May be repeated.
     #[arg(long, required = true, value_name = "User:NAME", value_parser = parse_principal, requires = RESOURCES)]
-    principal: Vec<String>,
+    pub(crate) principal: Vec<String>,
     /// Comma-separated operations: read, write, create, delete, alter, describe, all, and others.
     #[arg(long, value_delimiter = ',', value_parser = parse_operation)]
     #[arg(required_unless_present_any = ["producer", "consumer"])]
-    operation: Vec<Operation>,
+    pub(crate) operation: Vec<Operation>,
     /// Shortcut for write, describe and create on the topics, plus write and describe on the transactional ids.
     #[arg(long, requires = "topic", conflicts_with_all = ["operation", "deny"])]
-    producer: bool,
+    pub(crate) producer: bool,
     /// Shortcut for read and describe on the topics, plus read on the groups.
     #[arg(long, requires_all = ["topic", "group"], conflicts_with_all = ["operation", "deny"])]
-    consumer: bool,
+    pub(crate) consumer: bool,
     /// Deny the operations instead of allowing them.
     #[arg(long)]
-    deny: bool,
+    pub(crate) deny: bool,
     /// A client IP address, or a CIDR block such as 10.0.0.0/8. May be repeated.
     #[arg(long, value_name = "ADDRESS", default_value = WILDCARD)]
-    host: Vec<String>,
+    pub(crate) host: Vec<String>,
     /// Treat the resource names as prefixes.
     #[arg(long, conflicts_with = "cluster")]
-    prefixed: bool,
+    pub(crate) prefixed: bool,
     #[command(flatten)]
-    resources: ResourceFlags,
+    pub(crate) resources: ResourceFlags,
 }
 
 impl ResourceFlags {
-    pub(super) fn all(&self) -> Vec<(ResourceType, &str)> {
+    pub(crate) fn all(&self) -> Vec<(ResourceType, &str)> {
         let lists = [
             (ResourceType::Topic, &self.topic),
             (ResourceType::Group, &self.group),
@@ -77,7 +77,7 @@ impl ResourceFlags {
 
 impl AclFlags {
     /// An ACL for each combination of resource, principal, host and operation.
-    pub(super) fn acls(&self) -> Result<BTreeSet<Acl>, Failure> {
+    pub(crate) fn acls(&self) -> Result<BTreeSet<Acl>, Failure> {
         let mut acls = BTreeSet::new();
         for (resource_type, name) in self.resources.all() {
             let operations = self.operations(resource_type)?;

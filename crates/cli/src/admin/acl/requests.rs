@@ -1,5 +1,6 @@
 //! Reads, creates and deletes the ACLs of a cluster.
 
+use crate::connection::channel::Channel;
 use crate::failure::{Failure, refused};
 use ottla_admin::acls;
 use ottla_admin::configs::{self, ConfigResourceType};
@@ -8,8 +9,8 @@ use ottla_types::acl::Acl;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// All ACLs of the cluster.
-pub(super) async fn describe(client: &Client) -> Result<BTreeSet<Acl>, Failure> {
-    let answer = client.call(Node::Any, acls::describe_all()).await?;
+pub(crate) async fn describe(channel: &impl Channel) -> Result<BTreeSet<Acl>, Failure> {
+    let answer = channel.send(acls::describe_all()).await?;
     refused(answer.error_code, "DescribeAcls", || "all ACLs".to_owned(), answer.error_message.as_deref())?;
     acls::read(&answer)
         .ok_or_else(|| Failure::new("the cluster has an ACL with an unknown type or operation"))
@@ -29,8 +30,8 @@ pub(super) async fn broker_settings(
     }))
 }
 
-pub(super) async fn create(client: &Client, acls: &BTreeSet<Acl>) -> Result<(), Failure> {
-    let results = client.call(Node::Any, acls::create(acls)).await?.results;
+pub(crate) async fn create(channel: &impl Channel, acls: &BTreeSet<Acl>) -> Result<(), Failure> {
+    let results = channel.send(acls::create(acls)).await?.results;
     let outcome = acls.iter().zip(&results).try_for_each(|(acl, result)| {
         refused(result.error_code, "CreateAcls", || acl.to_string(), result.error_message.as_deref())
     });
@@ -41,8 +42,8 @@ pub(super) async fn create(client: &Client, acls: &BTreeSet<Acl>) -> Result<(), 
 }
 
 /// Deletes exactly these ACLs, and returns those that existed.
-pub(super) async fn delete(client: &Client, acls: BTreeSet<Acl>) -> Result<BTreeSet<Acl>, Failure> {
-    let answer = client.call(Node::Any, acls::delete(&acls)).await?;
+pub(crate) async fn delete(channel: &impl Channel, acls: BTreeSet<Acl>) -> Result<BTreeSet<Acl>, Failure> {
+    let answer = channel.send(acls::delete(&acls)).await?;
     let mut removed = BTreeSet::new();
     for (acl, result) in acls.into_iter().zip(answer.filter_results) {
         refused(result.error_code, "DeleteAcls", || acl.to_string(), result.error_message.as_deref())?;

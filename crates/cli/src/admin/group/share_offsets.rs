@@ -39,6 +39,13 @@ pub(super) async fn lags(client: &Client, group: &str) -> Result<Vec<PartitionLa
     Ok(rows)
 }
 
+pub(crate) async fn starts(client: &Client, group: &str) -> Result<Vec<GroupOffset>, Failure> {
+    let start = |PartitionLag { topic, partition, offset, .. }| {
+        Some(GroupOffset { topic, partition, offset: offset? })
+    };
+    Ok(lags(client, group).await?.into_iter().filter_map(start).collect())
+}
+
 pub(super) async fn delete(client: &Client, group: &str, topic: &str) -> Result<(), Failure> {
     let coordinator = client.coordinator(Coordinator::Group, group).await?;
     let topics = vec![DeleteShareGroupOffsetsRequestTopic { topic_name: topic.into(), ..Default::default() }];
@@ -50,7 +57,7 @@ pub(super) async fn delete(client: &Client, group: &str, topic: &str) -> Result<
 }
 
 /// Sets start offsets, which must be sorted by topic.
-pub(super) async fn reset(client: &Client, group: &str, offsets: &[GroupOffset]) -> Result<(), Failure> {
+pub(crate) async fn reset(client: &Client, group: &str, offsets: &[GroupOffset]) -> Result<(), Failure> {
     let coordinator = client.coordinator(Coordinator::Group, group).await?;
     let start = |at: &GroupOffset| PartitionStart {
         partition_index: at.partition,

@@ -82,7 +82,7 @@ impl FileFlags {
     }
 }
 
-fn read(path: Option<&Path>, name: &str) -> Result<String, Failure> {
+pub(crate) fn read(path: Option<&Path>, name: &str) -> Result<String, Failure> {
     let unreadable = |error: io::Error| Failure::new(format!("cannot read {name}: {error}"));
     let reader: Box<dyn Read> = match path {
         Some(path) => Box::new(File::open(path).map_err(unreadable)?),
@@ -105,7 +105,7 @@ fn read(path: Option<&Path>, name: &str) -> Result<String, Failure> {
 }
 
 /// Avro schemas are often kept in .json files, so the content of such a file overrides its extension.
-fn infer_type(path: Option<&Path>, text: &str) -> Result<SchemaType, &'static str> {
+pub(crate) fn infer_type(path: Option<&Path>, text: &str) -> Result<SchemaType, &'static str> {
     let extension =
         path.and_then(Path::extension).map(|extension| extension.to_string_lossy().to_lowercase());
     let document: Value = serde_json::from_str(text).unwrap_or_default();

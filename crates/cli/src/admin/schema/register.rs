@@ -6,6 +6,7 @@ use crate::output::advice::last_argument;
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use crate::registry::client::{RegistryClient, RegistryError, Request, code};
+use crate::registry::schemas::Verdict;
 use crate::registry::subject::{VersionName, subject};
 use clap::Args;
 use reqwest::Method;
@@ -54,12 +55,6 @@ struct Registration {
     id: u32,
     /// Older registries answer a registration only with the id.
     version: Option<u32>,
-}
-
-#[derive(Deserialize)]
-struct Verdict {
-    is_compatible: bool,
-    messages: Option<Vec<String>>,
 }
 
 impl Register {
@@ -114,16 +109,10 @@ impl Check {
 
     async fn verdict(&self, client: &RegistryClient, file: &SchemaFile) -> Result<Verdict, Failure> {
         let subject = &self.name.subject;
-        let ask = async |version: Option<&str>| {
-            let path: Vec<&str> =
-                ["compatibility", "subjects", subject, "versions"].into_iter().chain(version).collect();
-            client
-                .call(Request::new(Method::POST, &path).flag("verbose", true).body(&file.body.to_json()))
-                .await
-        };
         if let Some(version) = self.name.version {
             client.named_version(&self.name, false).await?;
-            return ask(Some(&version.to_string())).await.map_err(|error| refusal(error, file, subject));
+            let verdict = client.check_against(subject, Some(version), &file.body).await;
+            return verdict.map_err(|error| refusal(error, file, subject));
         }
         // Registries differ in their answer for a subject without versions, and its name may be a typo.
         match client.call::<Vec<i32>>(Request::get(&["subjects", subject, "versions"])).await {
@@ -133,16 +122,7 @@ impl Check {
             }
             result => drop(result?),
         }
-        let verdict = match ask(None).await {
-            Err(error) if error.code() == Some(code::NO_SUBJECT) => {
-                let parsed = client.parse(&file.body, subject).await;
-                parsed.map(|_| Verdict { is_compatible: true, messages: None })
-            }
-            // Older registries have only the route with a version.
-            Err(error) if matches!(error.code(), Some(404 | 405)) => ask(Some("latest")).await,
-            verdict => verdict,
-        };
-        verdict.map_err(|error| refusal(error, file, subject))
+        client.check(subject, &file.body).await.map_err(|error| refusal(error, file, subject))
     }
 }
 

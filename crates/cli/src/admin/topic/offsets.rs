@@ -79,7 +79,7 @@ impl DeleteRecords {
         let mut result = Ok(());
         for (topic, at) in self.plan(client, &topics).await? {
             if !self.dry_run && at.offset > at.earliest {
-                result = delete_before(client, topic, at).await;
+                result = delete_before(client, topic, at.partition, at.offset).await;
             }
             if result.is_err() {
                 break;
@@ -129,17 +129,19 @@ impl DeleteRecords {
     }
 }
 
-async fn delete_before(client: &Client, topic: &Topic, at: PartitionOffset) -> Result<(), Failure> {
-    let partitions = vec![DeleteRecordsPartition {
-        partition_index: at.partition,
-        offset: at.offset,
-        ..Default::default()
-    }];
+pub(crate) async fn delete_before(
+    client: &Client,
+    topic: &Topic,
+    partition: i32,
+    offset: i64,
+) -> Result<(), Failure> {
+    let partitions =
+        vec![DeleteRecordsPartition { partition_index: partition, offset, ..Default::default() }];
     let topics =
         vec![DeleteRecordsTopic { name: topic.name.as_str().into(), partitions, ..Default::default() }];
     let request = DeleteRecordsRequest { topics, timeout_ms: CHANGE_TIMEOUT, ..Default::default() };
-    let answer = client.call(topic.leader(at.partition)?, request).await?;
-    let about = || format!("partition {} of topic {:?}", at.partition, topic.name);
+    let answer = client.call(topic.leader(partition)?, request).await?;
+    let about = || format!("partition {partition} of topic {:?}", topic.name);
     let mut results = answer.topics.iter().flat_map(|topic| &topic.partitions);
     results.try_for_each(|result| refused(result.error_code, "DeleteRecords", about, None))
 }
