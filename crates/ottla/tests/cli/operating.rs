@@ -253,11 +253,11 @@ async fn a_transaction_without_an_owner_is_ended_with_a_marker() {
     assert_eq!(broker.column("topic offsets t", "stable"), "2");
 }
 
-/// Kafka refuses to create a topic with an unknown key. e2e/ecosystem/moving_back.py runs the same properties.
+/// Kafka refuses to create a topic with an unknown key.
 #[test]
 fn the_guide_keeps_mirror_maker_from_copying_keys_that_kafka_lacks() {
-    let guide = include_str!("../../../../docs/guide/migrating.md");
-    let block = guide.split("```").find(|block| block.contains("ottla->kafka.enabled")).unwrap();
+    let guide = include_str!("../../../../docs/guide/exporting.md");
+    let block = guide.split("```").find(|block| block.contains("ottla->kafka")).unwrap();
     let properties = ottla_text::parse_properties("the guide", block).unwrap();
     let patterns = properties["ottla->kafka.config.properties.exclude"].replace(", ", "|");
     let excluded = JavaPattern::compile(&patterns).unwrap();
