@@ -58,6 +58,10 @@ wal:
 # Broker keys, such as num.partitions: 3. They go into a ConfigMap; give secrets with extraEnv.
 config: {}
 
+# Topics, users, ACLs, quotas, schemas and outboxes that each pod applies as it starts, as in a file for `ottla apply`.
+# Give passwords with password_env and extraEnv.
+apply: {}
+
 tls:
   enabled: false
   # A Secret of the type kubernetes.io/tls. A renewed certificate needs a restart of the pods, unless keystoreKey is set.

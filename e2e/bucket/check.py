@@ -104,7 +104,7 @@ def takeovers(world):
 
 
 def zones(world):
-    """Each node serves the clients of its zone. A node with the address of another one only stands by."""
+    """Each node serves the clients of its zone. A node with the address of a replica only stands by."""
     nodes = {zone: Node(world, f"--bucket {world.url} --zone {zone}") for zone in "abc"}
     wait_until(lambda: all(node.role() for node in nodes.values()), "all nodes serve")
     cluster = json.loads(world.ottla(f"cluster describe -o json -b {nodes['c'].address}"))
@@ -118,7 +118,8 @@ def zones(world):
         assert node.metric("ottla_topic_fetched_records_total") == 100
         assert (node.metric("kafka_brokers"), node.metric("ottla_is_leader")) == (3, node.leads())
         assert all(f"PLAINTEXT://{other.address}" in node.page("/") for other in nodes.values())
-    clone = Node(world, f"--bucket {world.url} --advertise {nodes['a'].address}")
+    replica = next(node for node in nodes.values() if not node.leads())
+    clone = Node(world, f"--bucket {world.url} --advertise {replica.address}")
     wait_until(lambda: "advertises the same address" in clone.log.read_text(), "the clone is refused")
 
 

@@ -244,6 +244,9 @@ def check_variant(name, secrets):
         check_metrics_access(release, values)
         check_clients(release, config, values)
         check_registry(release, values)
+        if "apply" in values:
+            assert "604800000" in get(f"http://ottla-0.ottla-nodes.{DOMAIN}:9080/api/v1/topics/declared/config")
+            assert "declared" in get(f"http://ottla-1.ottla-nodes.{DOMAIN}:9080/api/v1/topics")
         if values.get("console", {}).get("expose"):
             assert "orders" in get(f"http://ottla-0.ottla-nodes.{DOMAIN}:9080/topics")
         if "sasl" in values:

@@ -47,3 +47,33 @@ tests:
         eval_time: 20m
         exp_samples:
           - { labels: '{alertname="OttlaRestarting", instance="a"}', value: 1 }
+
+  - name: a ready spare is healthy, but one that is no longer ready is missed
+    interval: 1m
+    input_series:
+      - { series: 'up{job="ottla", instance="a"}', values: 1x30 }
+      - { series: 'ottla_ready{job="ottla", instance="a"}', values: 1x30 }
+      - { series: 'ottla_is_leader{job="ottla", instance="a"}', values: 1x30 }
+      - { series: 'ottla_spares{job="ottla", instance="a"}', values: 1x15 0x14 }
+      - { series: 'ottla_ready{job="ottla", instance="b"}', values: 0x30 }
+      - { series: 'ottla_is_spare{job="ottla", instance="b"}', values: 1x15 0x14 }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 15m, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="OttlaNodeNotReady"}', value: 1 }
+          - { labels: '{alertname="OttlaSpareMissing"}', value: 1 }
+
+  - name: a slow upload to a new archive is healthy, but a stuck one is not
+    interval: 1m
+    input_series:
+      - { series: 'up{job="ottla", instance="slow"}', values: 1x60 }
+      - { series: 'ottla_archive_backfill_bytes{job="ottla", instance="slow"}', values: 1000-1x60 }
+      - { series: 'ottla_archive_backfill_bytes{job="ottla", instance="stuck"}', values: 1000x60 }
+      - { series: 'ottla_archive_backfill_bytes{job="ottla", instance="complete"}', values: 0x60 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1h
+        exp_samples:
+          - { labels: '{alertname="OttlaArchiveIncomplete", instance="stuck"}', value: 1 }

@@ -33,7 +33,7 @@ groups:
           summary: "The broker has restarted at least three times in the last hour. Its last message before each exit gives the reason."
       # A node is also not ready while it replays the log at startup.
       - alert: OttlaNodeNotReady
-        expr: ottla_ready == 0
+        expr: ottla_ready == 0 unless ottla_is_spare == 1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -58,6 +58,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The cluster has fewer nodes than it had at some point in the last day."
+      - alert: OttlaSpareMissing
+        expr: max by (job, namespace, service) (ottla_spares) < max by (job, namespace, service) (max_over_time(ottla_spares[1d]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster has fewer ready spares than it had at some point in the last day."
       - alert: OttlaWalStalled
         expr: ottla_wal_stall_seconds > 30
         for: 0m
@@ -77,6 +83,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Data more than two minutes old is not in the archive yet, and would be lost if the disk failed."
+      - alert: OttlaArchiveIncomplete
+        expr: ottla_archive_backfill_bytes > 0 and ottla_archive_backfill_bytes >= ottla_archive_backfill_bytes offset 30m
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The upload of older data to a new archive makes no progress. The archive cannot be restored yet."
       - alert: OttlaLogFailed
         expr: ottla_log_failed == 1
         for: 0m

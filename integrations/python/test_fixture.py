@@ -33,6 +33,13 @@ def test_the_marker_configures_the_broker(ottla):
     assert list(Producer({"bootstrap.servers": ottla.bootstrap}).list_topics().brokers) == [7]
 
 
+def test_a_file_declares_the_topics(tmp_path):
+    file = tmp_path / "shop.yaml"
+    file.write_text("topics: [{name: orders, partitions: 6}]")
+    with Broker({"ottla.apply": file}) as broker:
+        assert len(Producer({"bootstrap.servers": broker.bootstrap}).list_topics().topics["orders"].partitions) == 6
+
+
 def test_a_wrong_setting_is_reported(capfd):
     with pytest.raises(RuntimeError):
         Broker({"num.partition": 3})

@@ -8,3 +8,8 @@ metadata:
 data:
   server.properties: |
     {{- include "ottla.properties" . | trim | nindent 4 }}
+  {{- with .Values.apply }}
+  {{- /* JSON is valid YAML, and keeps a large number from becoming 6.048e+08. */}}
+  apply.yaml: |
+    {{- toPrettyJson . | nindent 4 }}
+  {{- end }}

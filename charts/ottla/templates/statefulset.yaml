@@ -34,6 +34,9 @@ spec:
         {{- end }}
       annotations:
         checksum/config: {{ include "ottla.properties" . | sha256sum | quote }}
+        {{- with .Values.apply }}
+        checksum/apply: {{ toJson . | sha256sum | quote }}
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -70,6 +73,9 @@ spec:
           args:
             - serve
             - --config=/etc/ottla/config/server.properties
+            {{- if .Values.apply }}
+            - --apply=/etc/ottla/config/apply.yaml
+            {{- end }}
             {{- include "ottla.storageFlags" . | nindent 12 }}
             {{- if $isCluster }}
             - "--listen-internal={{ .Values.bindAddress }}:9093"

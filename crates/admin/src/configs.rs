@@ -1,5 +1,7 @@
 //! DescribeConfigs and IncrementalAlterConfigs for one resource.
 
+use ottla_types::erasure::ERASURE;
+use ottla_types::spare::SPARES;
 use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use ottla_wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
@@ -24,6 +26,10 @@ pub enum ConfigResourceType {
     Loggers = 8,
     /// A group by its name. It need not exist.
     Group = 32,
+    /// The requests of `ottla erase`, which only Ottla has.
+    Erasure = ERASURE as isize,
+    /// The spares of a cluster, which only Ottla has.
+    Spares = SPARES as isize,
 }
 
 /// Asks for all keys of a resource.

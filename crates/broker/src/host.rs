@@ -39,6 +39,7 @@ mod recent_changes;
 mod recovered;
 mod refused_batches;
 mod replica;
+mod requested_erasure;
 mod restore;
 mod rewrite;
 mod role_end;
@@ -58,6 +59,7 @@ mod waiting;
 mod watch;
 mod witness_feed;
 
+pub(crate) use erasure::{ErasureReply, ErasureRequest};
 pub(crate) use live_access::LiveAccess;
 pub(crate) use live_settings::{BatchRule, LiveSettings};
 pub(crate) use replica::Replica;
@@ -167,6 +169,7 @@ enum Message {
     Peek(PeekShard),
     /// Asks whether the tail is within its bound.
     TailRoom(oneshot::Sender<Result<bool, NoRoom>>),
+    Erase(Box<ErasureRequest>, oneshot::Sender<ErasureReply>),
     Durable(LogPosition),
     LogFailed(String),
     Snapshot(oneshot::Sender<()>),

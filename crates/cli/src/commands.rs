@@ -11,7 +11,7 @@ use crate::output::advice::{self, Invocation};
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use crate::protocol::{apis, decode, encode, errors, explain, site, tap};
-use crate::records::{consume, produce, redrive};
+use crate::records::{consume, erase, produce, redrive};
 use crate::serve::show_config;
 use crate::storage::{backup, bucket, cost, history, log, promote, restore, wal};
 use crate::{demo, export, import, serve};
@@ -31,7 +31,7 @@ static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
 /// The commands by task, as the help lists them.
 const GROUPS: &[Group] = &[
     ("Run a broker", &["serve", "config", "demo"]),
-    ("Work with topics and records", &["topic", "produce", "consume", "redrive", "schema"]),
+    ("Work with topics and records", &["topic", "produce", "consume", "redrive", "erase", "schema"]),
     ("Look after applications", &["group", "txn", "outbox", "doctor"]),
     ("Operate a cluster", &["apply", "cluster", "top", "health", "bucket", "wal", "cost"]),
     ("Control access", &["user", "acl", "quota"]),
@@ -74,6 +74,7 @@ enum Command {
     Produce(Box<produce::Produce>),
     Consume(Box<consume::Consume>),
     Redrive(Box<redrive::Redrive>),
+    Erase(Box<erase::Erase>),
     #[command(visible_alias = "schemas")]
     Schema(Box<schema::SchemaCommand>),
     #[command(visible_alias = "groups")]
@@ -187,6 +188,7 @@ fn execute(command: Command, out: &mut Out) -> Result<(), Failure> {
             Command::Produce(command) => command.run(out).await,
             Command::Consume(command) => command.run(out).await,
             Command::Redrive(command) => command.run(out).await,
+            Command::Erase(command) => command.run(out).await,
             Command::Schema(command) => command.run(out).await,
             Command::Group(command) => command.run(out).await,
             Command::Txn(command) => command.run(out).await,

@@ -11,6 +11,8 @@ pub(crate) mod acls;
 pub(crate) mod apply;
 mod diff;
 mod files;
+mod grants;
+mod grants_topic;
 mod outboxes;
 mod plan;
 mod quotas;

@@ -1,6 +1,7 @@
 //! The commands that send and read records.
 
 pub(crate) mod consume;
+pub(crate) mod erase;
 mod filter;
 pub(crate) mod format;
 pub(crate) mod produce;

@@ -39,6 +39,7 @@ mod waste;
 mod windows;
 
 pub use budget::{JobCost, MAX_JOB_PARTS, MAX_JOB_REQUESTS};
+pub use compaction::CompactionObstacle;
 pub use erasure::ErasureGoal;
 pub use job::{
     Action, Adoption, Compaction, CompactionStep, DeadRanges, Evacuation, IndexRepair, Job, JobFailure,

@@ -11,10 +11,11 @@ use crate::node::{Node, Preparation, stand_by};
 use crate::sockets::{HttpSockets, Sockets};
 use crate::storage::{Environment, start_host};
 use expiring::Expiring;
-use ottla_broker::{Faults, Loggers, Server};
+use ottla_broker::{Faults, Loggers, NodeHealth, Server};
 use roles::{RoleStart, next_role};
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// A test suite runs many brokers at once, so their thread counts do not scale with the machine's cores.
 const EMBEDDED_CORES: usize = 2;
@@ -57,12 +58,16 @@ impl Broker {
     /// # Errors
     /// The configuration is invalid, the address is in use, or the data cannot be opened.
     pub fn start(config: &Config) -> Result<Broker, StartError> {
-        Broker::start_prepared(config, None)
+        Broker::start_prepared(config, None, NodeHealth::default())
     }
 
-    /// As [`Broker::start`], with work that precedes the first client.
+    /// As [`Broker::start`], with work that precedes the first client. `health` shows the node's state meanwhile.
     #[doc(hidden)]
-    pub fn start_prepared(config: &Config, preparation: Option<&Preparation>) -> Result<Broker, StartError> {
+    pub fn start_prepared(
+        config: &Config,
+        preparation: Option<&Preparation>,
+        health: NodeHealth,
+    ) -> Result<Broker, StartError> {
         if config.apply.is_some() && preparation.is_none() {
             return Err(BadConfig::new("ottla.apply", "only `ottla serve` applies files").into());
         }
@@ -76,7 +81,7 @@ impl Broker {
         } else {
             sockets
         };
-        let environment = Environment::default();
+        let environment = Environment::new(health);
         let _standby = stand_by(config, &http, &environment.health)?;
         let start = RoleStart::new(
             config,
@@ -93,7 +98,7 @@ impl Broker {
         environment: Environment,
         faults: Faults,
         mut start: RoleStart,
-        preparation: Option<&Preparation>,
+        mut preparation: Option<&Preparation>,
     ) -> Result<Broker, StartError> {
         loop {
             let RoleStart { host, sockets, connections } = start;
@@ -105,6 +110,8 @@ impl Broker {
                 let lapsed_findings = testing::LapsedFindings::default();
                 return Ok(Broker { config, addresses, sockets, environment, faults, lapsed_findings, node });
             }
+            // A spare may wait for months, and its takeover must neither apply an old file nor fail on one.
+            preparation = preparation.filter(|_| !environment.has_been_spare.load(Relaxed));
             start = next_role(&config, &environment, node, sockets, connections)?;
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::config::{BadConfig, Config};
 use crate::error::StartError;
-use crate::sockets::{HttpSockets, Sockets};
+use crate::sockets::{ClosedPorts, HttpSockets, Sockets};
 use crate::storage::{Environment, NodeHost, storage_name};
 use ottla_broker::host::{self, Host, HostThread, RoleEnd, RunningHost};
 use ottla_broker::{
@@ -15,6 +15,7 @@ use std::io;
 use std::net::TcpListener;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::watch;
@@ -406,11 +407,21 @@ async fn join(
         zone,
         listeners,
         internal: internal.clone(),
-        settings,
+        settings: settings.clone(),
         health: environment.health.clone(),
         witness: environment.witness.clone(),
     };
-    let membership = Membership::join(&log.host, &log.reader, options, register(socket)?).await;
+    // A load balancer that only checks the port must not send clients to a spare.
+    let stay_closed = async {
+        environment.health.until_spare().await;
+        environment.has_been_spare.store(true, Relaxed);
+        let _closed = ClosedPorts::close(sockets, &settings);
+        std::future::pending().await
+    };
+    let membership = tokio::select! {
+        membership = Membership::join(&log.host, &log.reader, options, register(socket)?) => membership,
+        never = stay_closed => never,
+    };
     closers.shutdown().await;
     membership
 }

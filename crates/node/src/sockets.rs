@@ -10,7 +10,7 @@ use ottla_broker::{AdvertisedAddress, ConsoleSettings, ListenerConfig, ServedLis
 use ottla_core::config::Settings;
 use socket2::SockRef;
 use std::io::ErrorKind;
-use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs};
+use std::net::{IpAddr, Shutdown, SocketAddr, TcpListener, ToSocketAddrs};
 
 #[derive(Debug, Default)]
 pub(crate) struct Sockets {
@@ -107,6 +107,31 @@ fn listen(address: &str) -> Result<TcpListener, StartError> {
     let listener = TcpListener::bind(address).map_err(refused)?;
     listener.set_nonblocking(true).map_err(refused)?;
     Ok(listener)
+}
+
+/// Sockets that refuse connections until this is dropped. They keep their addresses.
+pub(crate) struct ClosedPorts<'a> {
+    sockets: Vec<&'a TcpListener>,
+    settings: &'a Settings,
+}
+
+impl<'a> ClosedPorts<'a> {
+    /// Only Linux lets a socket stop listening, so elsewhere the ports stay open.
+    pub(crate) fn close(sockets: &'a Sockets, settings: &'a Settings) -> ClosedPorts<'a> {
+        let all = sockets.kafka.iter().map(|(socket, _)| socket);
+        let closed = all.filter(|socket| SockRef::from(*socket).shutdown(Shutdown::Read).is_ok());
+        ClosedPorts { sockets: closed.collect(), settings }
+    }
+}
+
+impl Drop for ClosedPorts<'_> {
+    fn drop(&mut self) {
+        for socket in &self.sockets {
+            if let Err(error) = set_backlog(socket, self.settings) {
+                tracing::error!(%error, "cannot accept clients again; restart this node");
+            }
+        }
+    }
 }
 
 /// The standard library uses a listen backlog of 128, which a burst of connections overflows.

@@ -18,6 +18,7 @@ use ottla_store::{DiskMedium, Location, Medium, MemoryMedium, OpenError, Options
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 /// Bytes of log after which a broker in memory takes a snapshot, which frees old commits.
@@ -38,12 +39,17 @@ pub(crate) struct Environment {
     has_probed: std::sync::OnceLock<()>,
     pub(crate) skipped_time: SkippedTime,
     pub(crate) health: NodeHealth,
+    pub(crate) has_been_spare: Arc<AtomicBool>,
     pub(crate) witness: WitnessMemory,
     /// See [`Options::is_offline`].
     is_offline: bool,
 }
 
 impl Environment {
+    pub(crate) fn new(health: NodeHealth) -> Environment {
+        Environment { health, ..Environment::default() }
+    }
+
     /// For a command that changes the log of a stopped broker.
     pub(crate) fn offline() -> Environment {
         Environment { is_offline: true, ..Environment::default() }

@@ -2,10 +2,12 @@
 #![expect(clippy::unwrap_used, reason = "a step that fails ends its test")]
 
 mod access_control;
+mod added_archive;
 mod apply;
 mod backlog;
 mod backup_end;
 mod copies;
+mod erase;
 mod files;
 mod folder_import;
 mod history;
@@ -15,5 +17,7 @@ mod places;
 mod probe;
 mod protection;
 mod recoveries;
+#[cfg(target_os = "linux")]
+mod spares;
 mod takeover;
 pub(crate) mod world;

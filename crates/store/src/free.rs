@@ -16,6 +16,8 @@ pub(crate) enum FreeTarget {
     OtherObjects(NeededObjects),
     /// A message to log once the targets that were queued before it have been freed.
     Report(&'static str),
+    /// A number that counts as reached once the targets that were queued before it have been freed.
+    Milestone(u64),
 }
 
 /// Frees storage after the records that released it are durable.

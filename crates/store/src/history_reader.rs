@@ -11,7 +11,7 @@ use crate::closed_end;
 use crate::error::OpenError;
 use crate::history::read_manifest;
 use crate::medium::Medium;
-use crate::names::{ARCHIVED, Listing, segment_name, snapshot_name};
+use crate::names::{Listing, segment_name, snapshot_name};
 use crate::recovery::{BucketScan, ReplayItem, current_end, list, read_identity};
 use crate::remote::{BucketBlobs, BucketIdentity, DataObjects, list_slots};
 use crate::segments::SegmentFiles;
@@ -38,6 +38,7 @@ pub struct HistoryReader {
     checkpoints: Vec<Checkpoint>,
     end: u64,
     backup_time: Option<Millis>,
+    continues_in_archive: bool,
     progress: Arc<AtomicU64>,
 }
 
@@ -48,12 +49,11 @@ impl HistoryReader {
     /// # Errors
     /// The medium fails, or the log is damaged after its newest snapshot.
     pub fn of_folder(medium: Arc<dyn Medium>) -> Result<HistoryReader, OpenError> {
-        if medium.open(ARCHIVED).is_ok() {
-            return Err(OpenError::Refused(
-                "this directory keeps its history in its archive: use the bucket as the source",
-            ));
-        }
         let identity = read_identity(&*medium, 0)?;
+        let files = Listing::of(medium.list().map_err(OpenError::medium(&medium.describe(), "listing"))?);
+        if files.has_archive() {
+            return HistoryReader::before_archive(medium, identity, &files);
+        }
         let blobs = Box::new(FileBlobs::new(Arc::clone(&medium)));
         let listing = list(&*medium, &*blobs)?;
         let checkpoints = read_manifest(&*blobs, &listing, identity.log_id)?.checkpoints;
@@ -63,7 +63,39 @@ impl HistoryReader {
         let listing = list(&*medium, &*blobs)?;
         let backup_time = backup_end::check(&*medium, &listing, end)?;
         let groups = GroupSource::Folder(Box::new(SegmentFiles::new(medium, identity, &listing)));
-        Ok(HistoryReader { identity, groups, blobs, checkpoints, end, backup_time, progress: Arc::default() })
+        Ok(HistoryReader {
+            identity,
+            groups,
+            blobs,
+            checkpoints,
+            end,
+            backup_time,
+            continues_in_archive: false,
+            progress: Arc::default(),
+        })
+    }
+
+    /// The history that a directory had when its archive was added. It stays there until it expires.
+    fn before_archive(
+        medium: Arc<dyn Medium>,
+        identity: Identity,
+        files: &Listing,
+    ) -> Result<HistoryReader, OpenError> {
+        let blobs = Box::new(FileBlobs::new(Arc::clone(&medium)));
+        let checkpoints = read_manifest(&*blobs, files, identity.log_id)?.checkpoints;
+        let mark = files.backfill.filter(|_| !checkpoints.is_empty()).ok_or(OpenError::Refused(
+            "this directory keeps its history in its archive: use the bucket as the source",
+        ))?;
+        Ok(HistoryReader {
+            identity,
+            groups: GroupSource::Folder(Box::new(SegmentFiles::new(medium, identity, files))),
+            blobs,
+            checkpoints,
+            end: mark.end,
+            backup_time: None,
+            continues_in_archive: true,
+            progress: Arc::default(),
+        })
     }
 
     /// Opens the history of a cluster or an archive.
@@ -92,6 +124,7 @@ impl HistoryReader {
             checkpoints,
             end: end.position,
             backup_time: None,
+            continues_in_archive: false,
             progress: Arc::default(),
         })
     }
@@ -114,6 +147,11 @@ impl HistoryReader {
     /// If the log is a backup, the time from which it may be missing records of the original.
     pub fn backup_time(&self) -> Option<Millis> {
         self.backup_time
+    }
+
+    /// Whether this is the history from before an archive, which has the later part.
+    pub fn continues_in_archive(&self) -> bool {
+        self.continues_in_archive
     }
 
     /// The data objects, if the log is in a bucket.

@@ -73,6 +73,9 @@ impl Log {
             if log.core.remote.is_some() {
                 log.spawn("ottla-bucket", |core| core.work_on_bucket_until_stopped())?;
             }
+            if log.core.backfill().is_some() {
+                log.spawn("ottla-backfill", |core| core.backfill_until_stopped())?;
+            }
             if log.core.bundler().is_some() {
                 log.spawn("ottla-bundle", |core| core.work_on_bundles_until_stopped())?;
             }

@@ -3,9 +3,11 @@
 //! `log_core/state.rs` holds what changes under the lock, `writer.rs` seals groups and hands them to the store,
 //! `caller.rs` lets other threads do that while the log is idle, `in_flight.rs` orders what the store has finished,
 //! `content.rs` and `assembler.rs` copy large batches outside the locks, `spacing.rs` lets requests share a sync,
-//! `maintenance.rs`, `bucket_work.rs`, `bundle_work.rs` and `history_work.rs` do the background work.
+//! `maintenance.rs`, `bucket_work.rs`, `bundle_work.rs`, `backfill_work.rs` and `history_work.rs` do the background
+//! work.
 
 mod assembler;
+mod backfill_work;
 mod bucket_work;
 mod bundle_work;
 mod caller;

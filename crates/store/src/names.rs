@@ -1,5 +1,6 @@
 //! Names of the files in a data folder, and a listing of the folder sorted by kind of file.
 
+use ottla_disk_format::Geometry;
 use std::collections::BTreeSet;
 
 pub(crate) const IDENTITY: &str = "identity";
@@ -72,6 +73,31 @@ impl Companion {
     }
 }
 
+/// An empty file that marks a data directory which still has files from before its archive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BackfillMark {
+    /// Where the log ended when the archive was added.
+    pub(crate) end: u64,
+    /// The epoch of the archive's first slot.
+    pub(crate) epoch: u32,
+}
+
+impl BackfillMark {
+    pub(crate) fn name(self) -> String {
+        format!("backfill-{:020}-{}", self.end, self.epoch)
+    }
+
+    fn parse(name: &str) -> Option<BackfillMark> {
+        let (end, epoch) = name.strip_prefix("backfill-")?.split_once('-')?;
+        Some(BackfillMark { end: end.parse().ok()?, epoch: epoch.parse().ok()? })
+    }
+
+    /// The start of the first segment that the archive has.
+    pub(crate) fn archive_start(self, geometry: Geometry) -> u64 {
+        self.end.next_multiple_of(geometry.segment_size())
+    }
+}
+
 /// The empty file that was created with this birth stamp.
 pub(crate) fn birth_name(stamp: &str) -> String {
     format!("{BIRTH_PREFIX}{stamp}")
@@ -119,6 +145,7 @@ pub(crate) struct Listing {
     pub(crate) temporary: Vec<String>,
     pub(crate) identity: bool,
     pub(crate) is_archived: bool,
+    pub(crate) backfill: Option<BackfillMark>,
     pub(crate) has_backup_end: bool,
     pub(crate) has_copy_mark: bool,
     pub(crate) has_promotion_mark: bool,
@@ -133,6 +160,8 @@ impl Listing {
                 listing.temporary.push(name);
             } else if name == ARCHIVED {
                 listing.is_archived = true;
+            } else if let Some(mark) = BackfillMark::parse(&name) {
+                listing.backfill = Some(mark);
             } else if name == BACKUP_END {
                 listing.has_backup_end = true;
             } else if name == COPY_MARK || name == BACKUP_MARK {
@@ -162,6 +191,11 @@ impl Listing {
             }
         }
         listing
+    }
+
+    /// Whether the directory needs a bucket.
+    pub(crate) fn has_archive(&self) -> bool {
+        self.is_archived || self.backfill.is_some()
     }
 
     /// Whether the original of this directory may have gone further.

@@ -172,6 +172,10 @@ fn place(core: &Arc<LogCore>, wanted: &WantedRead, is_urgent: bool) -> Place {
         WantedRead::Batch(batch) => {
             return Place { range: remote_range(core, batch), end: Some(batch.last_offset.plus(1)) };
         }
+        // An adopted part is on the disk until the backfill of an archive reaches it.
+        WantedRead::Offsets(part, _) | WantedRead::Time(part, _) if part.adopted().is_some() => {
+            return Place { range: None, end: Some(part.last_offset.plus(1)) };
+        }
         WantedRead::Offsets(part, offsets) => (part, core.runs().locate_offsets(part, offsets, is_urgent)),
         WantedRead::Time(part, time) => (part, core.runs().locate_time(part, *time)),
     };

@@ -10,6 +10,7 @@
 //! failure would empty. Everything after the position that the last group itself calls durable, which is one group
 //! unless syncs are left to the system, is written once more with the same bytes and synced.
 
+mod added_archive;
 mod archived;
 mod bucket;
 mod bucket_scan;
@@ -37,7 +38,7 @@ use crate::names::{Listing, segment_name, snapshot_name};
 use crate::options::{Callbacks, Location, Options};
 use crate::origin::OriginMarks;
 use crate::read_ahead::ReadAhead;
-use crate::remote::{Archive, BucketBlobs, Epoch, Remote};
+use crate::remote::{Archive, Backfill, Epoch, Remote};
 use crate::runs::RunFiles;
 use crate::segments::{SegmentFiles, SegmentStore};
 use crate::snapshot::{DamagedSnapshot, KEPT, SnapshotSearch, find_newest};
@@ -175,14 +176,22 @@ fn open_folder(
     callbacks: Callbacks,
     replay: &mut dyn FnMut(ReplayItem),
 ) -> Result<OpenLog, OpenError> {
+    let (recovery, listing) = recover_folder(medium, &options, replay)?;
+    begin(recovery, &listing, options, callbacks, None)
+}
+
+fn recover_folder(
+    medium: Arc<dyn Medium>,
+    options: &Options,
+    replay: &mut dyn FnMut(ReplayItem),
+) -> Result<(Recovery, Listing), OpenError> {
     let blobs = FileBlobs::new(Arc::clone(&medium));
     let listing = list(medium.as_ref(), &blobs)?;
     remove_temporary(medium.as_ref(), &listing)?;
-    let identity = identity::read_or_make(medium.as_ref(), &options, &listing)?;
+    let identity = identity::read_or_make(medium.as_ref(), options, &listing)?;
     let snapshots = find_newest(&blobs, &identity, listing.snapshots.iter().copied())?;
     let files = SegmentFiles::new(Arc::clone(&medium), identity, &listing);
-    let recovery = recover(files, &listing, snapshots, options.threads, replay)?;
-    begin(recovery, &listing, options, callbacks, None)
+    Ok((recover(files, &listing, snapshots, options.threads, replay)?, listing))
 }
 
 /// Opens the log of a copy that has neither a snapshot nor an identity yet. `last` is its last segment.
@@ -212,7 +221,7 @@ pub(crate) fn list(medium: &dyn Medium, blobs: &dyn BlobStore) -> Result<Listing
     let folder = medium.describe();
     let failed = || OpenError::medium(&folder, "listing");
     let files = Listing::of(medium.list().map_err(failed())?);
-    if files.is_archived && !blobs.is_remote() {
+    if files.has_archive() && !blobs.is_remote() {
         return Err(OpenError::Refused(
             "some of this directory's data is in a bucket: serve it with --bucket and --archive, and give \
              that bucket to `ottla backup` and `ottla restore`",
@@ -343,13 +352,23 @@ fn check_first(listing: &Listing, first: u64, skipped: &[DamagedSnapshot]) -> Re
     Err(OpenError::Missing { file, why: why.to_owned() })
 }
 
-/// Resumes a log in a data directory. `archive` includes the chain of groups that are already archived.
+/// An archive that this process has sealed.
+struct SealedArchive {
+    epoch: Arc<Epoch>,
+    /// The groups that it has.
+    chain: Chain,
+    blobs: Arc<dyn BlobStore>,
+    /// The same as `blobs`, if some of them are still in the directory.
+    backfill: Option<Arc<Backfill>>,
+}
+
+/// Resumes a log in a data directory.
 fn begin(
     Recovery { mut scan, skipped, recovery }: Recovery,
     listing: &Listing,
     options: Options,
     callbacks: Callbacks,
-    archive: Option<(Arc<Epoch>, BucketBlobs, Chain)>,
+    archive: Option<SealedArchive>,
 ) -> Result<OpenLog, OpenError> {
     let marks = OriginMarks::of(&scan.files.medium, listing, &options)?;
     scan.make_durable()?;
@@ -367,8 +386,8 @@ fn begin(
     let groups =
         Arc::new(SegmentStore::new(scan.files, &options, Arc::clone(&stats), recovery.epoch, end..allocated));
     let (blobs, remote): (Arc<dyn BlobStore>, _) = match archive {
-        Some((epoch, blobs, chain)) => {
-            (Arc::new(blobs), Some(Remote::Archive(Archive::new(epoch, chain, groups.clone()))))
+        Some(SealedArchive { epoch, chain, blobs, backfill }) => {
+            (blobs, Some(Remote::Archive(Archive::new(epoch, chain, groups.clone(), backfill))))
         }
         None => (Arc::new(FileBlobs::new(medium)), None),
     };

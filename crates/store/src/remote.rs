@@ -5,12 +5,14 @@
 //!                      ├── slot_store   the group store of a leader
 //!                      ├── bundler      copies the slots of a WAL, and checks the claim of the bucket
 //!                      ├── archive      copies the groups of a disk
+//!                      ├── backfill     the blobs of a disk that has got its archive later
 //!                      ├── data_objects batches that bypass the log
 //!                      └── blobs        snapshots and runs, in both cases
 //! ```
 //! The protocol is in [`ottla_disk_format::slots`]. These modules send its requests.
 
 mod archive;
+mod backfill;
 mod blobs;
 mod bundler;
 mod bundles;
@@ -34,6 +36,7 @@ mod slot_threads;
 mod unbundled;
 
 pub(crate) use archive::Archive;
+pub(crate) use backfill::Backfill;
 pub(crate) use blobs::{BucketBlobs, RunListing};
 pub(crate) use bundler::Bundler;
 pub(crate) use bundles::{bundle_stopped_log, bundled_end, list_bundles};
@@ -46,7 +49,7 @@ pub(crate) use epoch::{Epoch, RUNS_PER_EPOCH, WriteError};
 pub use gathering::WriteWaiter;
 pub(crate) use home::home_url;
 pub use home::{check_home, declare_moved};
-pub(crate) use identity::{BucketIdentity, IMPORT_SLOTS, Usage};
+pub(crate) use identity::{BACKFILL_NONCE, BucketIdentity, IMPORT_SLOTS, Usage};
 pub use node_keys::NodeKeys;
 pub use noticeboard::{NoticeId, Noticeboard};
 pub(crate) use reached::{note_reached, read_reached};

@@ -5,6 +5,7 @@
 pub mod acl;
 mod batch;
 mod debug_check;
+pub mod erasure;
 pub mod generated_name;
 mod ids;
 pub mod library;
@@ -12,6 +13,7 @@ mod murmur;
 mod object;
 pub mod record;
 pub mod registry;
+pub mod spare;
 mod split_mix;
 pub mod undelete;
 

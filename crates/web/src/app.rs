@@ -1,8 +1,9 @@
 //! The state that every handler shares.
 
 use crate::authentication::Authenticator;
+use crate::chart::{self, Chart, ChartKind};
 use crate::error::HttpError;
-use crate::history::History;
+use crate::history::{History, Subject};
 use axum::http::StatusCode;
 use ottla_broker::Context;
 use ottla_broker::host::RoleEnd;
@@ -50,6 +51,12 @@ pub struct App {
 }
 
 impl App {
+    /// Charts of the last `minutes`. A replica leaves out those of writes, which only the leader counts.
+    pub(crate) fn charts(&self, subject: Subject<'_>, kinds: &[ChartKind], minutes: u16) -> Vec<Chart> {
+        let kinds = kinds.iter().filter(|kind| !(self.broker.is_replica() && kind.shows_writes()));
+        chart::draw(&self.history, subject, kinds, minutes)
+    }
+
     /// The state of a server. `ended` says why the broker's host has ended, once it has. `address` is where HTTP
     /// listens. `names` are host names that a request may use besides IP addresses, localhost and the broker's
     /// advertised name.

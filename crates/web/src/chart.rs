@@ -58,8 +58,22 @@ pub(crate) struct Line {
     points: Vec<(i64, Option<f64>)>,
 }
 
+impl ChartKind {
+    pub(crate) fn shows_writes(&self) -> bool {
+        let ChartKind(_, _, lines) = self;
+        lines
+            .iter()
+            .any(|(_, measure)| matches!(measure, Measure::RecordsIn | Measure::BytesIn | Measure::Commits))
+    }
+}
+
 /// Charts of the last `minutes`.
-pub(crate) fn draw(history: &History, subject: Subject<'_>, kinds: &[ChartKind], minutes: u16) -> Vec<Chart> {
+pub(crate) fn draw<'a>(
+    history: &History,
+    subject: Subject<'_>,
+    kinds: impl Iterator<Item = &'a ChartKind>,
+    minutes: u16,
+) -> Vec<Chart> {
     let line = |&(name, measure): &(&'static str, Measure)| {
         let mut points = history.points(subject, measure);
         let first_ms = points.last().map_or(0, |(at_ms, _)| at_ms - i64::from(minutes) * 60_000);
@@ -67,7 +81,6 @@ pub(crate) fn draw(history: &History, subject: Subject<'_>, kinds: &[ChartKind],
         Line { name, points }
     };
     kinds
-        .iter()
         .map(|ChartKind(title, unit, lines)| Chart::new(title, *unit, lines.iter().map(line).collect()))
         .collect()
 }

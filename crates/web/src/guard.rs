@@ -20,8 +20,10 @@ use subtle::ConstantTimeEq;
 /// Only content of this server; no frames and no inline script.
 const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
-/// Paths for programs. They may use any host name if the server listens on more than the loopback interface.
-const PROGRAM_PATHS: [&str; 3] = ["/health", "/ready", "/metrics"];
+/// The health checks of load balancers name a pool as their host, or none at all.
+const PROBE_PATHS: [&str; 3] = ["/health", "/ready", "/leader"];
+/// A scraper may use any host name if the server listens on more than the loopback interface.
+const METRICS_PATH: &str = "/metrics";
 
 /// The listener that has accepted a request.
 #[derive(Clone)]
@@ -59,7 +61,9 @@ fn check_host(
     headers: &HeaderMap,
     path: &str,
 ) -> Result<(), HttpError> {
-    if !address.ip().is_loopback() && PROGRAM_PATHS.contains(&path) && !is_from_browser(headers) {
+    let is_for_programs =
+        PROBE_PATHS.contains(&path) || (path == METRICS_PATH && !address.ip().is_loopback());
+    if is_for_programs && !is_from_browser(headers) {
         return Ok(());
     }
     check_host_name(app, headers)

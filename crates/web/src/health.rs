@@ -1,5 +1,5 @@
 //! `/health`: the process responds. `/ready`: a request finds memory, the shard responds, and its log
-//! accepts records.
+//! accepts records. `/leader`: the node is ready, and is no replica.
 
 use crate::App;
 use crate::error::HttpError;
@@ -39,6 +39,19 @@ pub(crate) async fn ready(State(app): State<Arc<App>>) -> Response {
         Ok(()) => json(&Status { status: "ready" }),
         Err(why) => HttpError::new(StatusCode::SERVICE_UNAVAILABLE, why).as_json(),
     }
+}
+
+/// As [`ready`], but 503 on a replica.
+pub(crate) async fn leader(State(app): State<Arc<App>>) -> Response {
+    if app.broker.is_replica() {
+        return HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "this node is a replica").as_json();
+    }
+    ready(State(app)).await
+}
+
+/// The response of a spare to `/ready?spare=ok`.
+pub(crate) fn spare() -> Response {
+    json(&Status { status: "spare" })
 }
 
 /// Whether `/ready` is 200. A slow check continues in the background, and the previous result stands in for it.

@@ -94,6 +94,8 @@ pub(crate) struct Layout {
     pub(crate) chart_query: String,
     /// Why the page offers no changes.
     pub(crate) read_only: Option<&'static str>,
+    /// The id of the node, if it is a replica.
+    pub(crate) replica: Option<i32>,
     /// None outside of a broker's routes.
     pub(crate) user: Option<User>,
 }
@@ -111,6 +113,7 @@ impl Layout {
             chart_minutes: 0,
             chart_query: String::new(),
             read_only: None,
+            replica: None,
             user: User::current(),
         }
     }

@@ -71,7 +71,7 @@ impl Collector for StandbyScrape {
         encoder.gauge("ottla_is_leader", "1 if this node writes the log, 0 on a replica", 0_u32)?;
         encoder.gauge("kafka_brokers", "Brokers in the cluster", 0_u32)?;
         write_readiness(false, &mut encoder)?;
-        write_fault(&self.0, &mut encoder)?;
+        write_node_health(&self.0, &mut encoder)?;
         process::write(&mut encoder)
     }
 }
@@ -84,7 +84,12 @@ fn write_readiness(is_ready: bool, encoder: &mut MetricsEncoder<'_>) -> fmt::Res
     )
 }
 
-fn write_fault(health: &NodeHealth, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+fn write_node_health(health: &NodeHealth, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
+    encoder.gauge(
+        "ottla_is_spare",
+        "1 if this node is a spare that is ready to take over",
+        u32::from(health.is_spare()),
+    )?;
     let current = health.fault().map(|fault| fault.kind);
     let series =
         FaultKind::ALL.map(|kind| (vec![("reason", kind.name().into())], u32::from(current == Some(kind))));
@@ -123,7 +128,7 @@ impl Collector for Scrape {
         let mut encoder = MetricsEncoder(encoder);
         broker::process(&self.app, &mut encoder)?;
         write_readiness(self.is_ready, &mut encoder)?;
-        write_fault(self.app.broker.health(), &mut encoder)?;
+        write_node_health(self.app.broker.health(), &mut encoder)?;
         broker::requests(self.app.broker.metrics(), &mut encoder)?;
         broker::connections(&self.app, &mut encoder)?;
         broker::log(&self.app, &mut encoder)?;

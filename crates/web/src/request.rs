@@ -131,6 +131,7 @@ impl PageRequest {
             chart_minutes: self.chart_minutes(),
             chart_query: self.query_with("minutes", ""),
             read_only: self.read_only(),
+            replica: self.app.broker.is_replica().then(|| self.app.broker.node_id()),
             ..Layout::bare(title)
         }
     }

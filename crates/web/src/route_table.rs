@@ -41,6 +41,12 @@ impl RouteTable {
         self.0.push((Route { method: Method::GET, path: path.to_owned(), right }, get(handler)));
     }
 
+    /// Adds a public route for health checks. HAProxy sends OPTIONS unless it is told otherwise.
+    pub(crate) fn probe<T: 'static>(&mut self, path: &str, handler: impl Handler<T, Arc<App>>) {
+        let route = Route { method: Method::GET, path: path.to_owned(), right: Right::Public };
+        self.0.push((route, get(handler.clone()).options(handler)));
+    }
+
     pub(crate) fn post<T: 'static>(&mut self, path: &str, right: Right, handler: impl Handler<T, Arc<App>>) {
         self.0.push((Route { method: Method::POST, path: path.to_owned(), right }, post(handler)));
     }

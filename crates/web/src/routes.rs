@@ -63,8 +63,9 @@ fn table() -> RouteTable {
 }
 
 fn for_programs(table: &mut RouteTable, of_metrics: Right) {
-    table.get("/health", Right::Public, health::health);
-    table.get("/ready", Right::Public, health::ready);
+    table.probe("/health", health::health);
+    table.probe("/ready", health::ready);
+    table.probe("/leader", health::leader);
     table.get("/metrics", of_metrics, metrics::metrics);
 }
 

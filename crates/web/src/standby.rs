@@ -1,12 +1,12 @@
-//! HTTP of a node that has no state to serve from: it replays the log, waits for the bucket, or joins its cluster.
-//! It is alive but not ready, and its metrics are those of the process.
+//! HTTP of a node that has no state to serve from: it replays the log, waits for the bucket, joins its cluster, or is a
+//! spare. It is alive but not ready, and its metrics are those of the process.
 
 use crate::draining::{DRAIN_LIMIT, Draining};
 use crate::error::HttpError;
 use crate::{health, metrics, registry, server};
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
+use axum::http::{StatusCode, Uri};
 use axum::routing::get;
 use ottla_broker::NodeHealth;
 use std::io;
@@ -19,6 +19,9 @@ use tokio::time::{sleep, timeout};
 
 const WHY: &str = "the node is replaying the log, waiting for the bucket, or joining its cluster; check its \
     log output to see which";
+
+const WHY_SPARE: &str = "this node is a spare: it is ready to take over, and serves nothing until then; use the \
+    address that it shares with the leader";
 
 /// Answers on a thread of its own until it is dropped.
 #[derive(Debug)]
@@ -86,6 +89,9 @@ impl Drop for Standby {
 
 fn routes(health: NodeHealth) -> Router {
     let not_ready = async |State(health): State<NodeHealth>, request: Request| {
+        if health.is_spare() && asks_for_spare(request.uri()) {
+            return health::spare();
+        }
         let why = reason(&health);
         match registry::has_prefix(request.uri().path()) {
             true => registry::not_ready(request, &why).await,
@@ -93,7 +99,7 @@ fn routes(health: NodeHealth) -> Router {
         }
     };
     Router::new()
-        .route("/health", get(health::health))
+        .route("/health", get(health::health).options(health::health))
         .route("/metrics", get(metrics::standby))
         .fallback(not_ready)
         .with_state(health)
@@ -106,6 +112,13 @@ fn registry_routes(health: NodeHealth) -> Router {
     Router::new().fallback(not_ready).with_state(health)
 }
 
+fn asks_for_spare(uri: &Uri) -> bool {
+    uri.path() == "/ready" && uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "spare=ok"))
+}
+
 fn reason(health: &NodeHealth) -> String {
+    if health.is_spare() {
+        return WHY_SPARE.to_owned();
+    }
     health.fault().map_or_else(|| WHY.to_owned(), |fault| format!("the node is on standby: {}", fault.reason))
 }

@@ -11,3 +11,9 @@ console:
 resources:
   limits:
     memory: 2Gi
+apply:
+  topics:
+    - name: declared
+      partitions: 2
+      config:
+        retention.ms: 604800000

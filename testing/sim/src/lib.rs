@@ -105,6 +105,8 @@ pub const RECOVERY_SEEDS: u64 = 11_000_000_000;
 pub const OUTBOX_SEEDS: u64 = 12_000_000_000;
 /// The first seed in which rows go from a database back to it, while the disk is replaced from its archive.
 pub const CHAIN_SEEDS: u64 = 13_000_000_000;
+/// The first seed whose disk gets an archive at one of its restarts.
+pub const BACKFILL_SEEDS: u64 = 14_000_000_000;
 
 /// The result of a seed.
 #[derive(Clone, Debug)]
@@ -364,6 +366,8 @@ fn figures(figures: &Figures) -> Vec<(&'static str, u64)> {
         ("checks of progress", get(&figures.progress_checks)),
         ("registrations", get(&figures.registrations)),
         ("recoveries", get(&figures.recoveries)),
+        ("interrupted backfills", get(&figures.interrupted_backfills)),
+        ("completed backfills", get(&figures.completed_backfills)),
         ("skipped records", get(&figures.skipped_records)),
         ("instants restored", get(&figures.restores)),
         ("aborts in restored copies", get(&figures.restored_aborts)),

@@ -116,11 +116,7 @@ impl Machine {
             let fate = match self.start() {
                 Some(driven) => {
                     let fate = self.live(driven).await;
-                    if let Some(Err(error)) =
-                        self.bucket.as_ref().map(|bucket| bucket::check_restore(bucket, &self.world.plan))
-                    {
-                        self.world.find(format!("the bucket cannot be restored: {error}"));
-                    }
+                    self.check_bucket(fate);
                     fate
                 }
                 // A log that does not open was reported: another attempt would add nothing.
@@ -140,8 +136,27 @@ impl Machine {
                 Fate::Power | Fate::Killed | Fate::Stopped => self.medium = self.medium.restart(),
             }
             self.check_past();
+            if self.world.plan.has_backfill() && self.bucket.is_none() && self.random.per_mille(300) {
+                self.world.say(format_args!("machine: an archive is added"));
+                self.bucket = Some(bucket::create(self.world.plan.seed));
+            }
             self.wall = self.next_wall();
             sleep(ms(self.random.within(1..400))).await;
+        }
+    }
+
+    fn check_bucket(&self, fate: Fate) {
+        let Some(bucket) = &self.bucket else { return };
+        if self.world.plan.has_backfill() {
+            if !bucket.with_objects(|objects| objects.contains_key("identity")) {
+                return count(&self.world.figures.interrupted_backfills);
+            }
+            if fate == Fate::Over {
+                count(&self.world.figures.completed_backfills);
+            }
+        }
+        if let Err(error) = bucket::check_restore(bucket, &self.world.plan) {
+            self.world.find(format!("the bucket cannot be restored: {error}"));
         }
     }
 

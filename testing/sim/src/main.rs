@@ -20,7 +20,7 @@ struct Options {
     /// history is restored; from 8000000000 the cluster has a WAL; from 9000000000 some seeds show a limit of
     /// version 1 of transactions, and fail; from 10000000000 steps are acknowledged early; from 11000000000 backups
     /// are restored under running clients; from 12000000000 an outbox is relayed; from 13000000000 its rows return to
-    /// the database while the disk is replaced from its archive.
+    /// the database while the disk is replaced from its archive; from 14000000000 an archive is added to a disk.
     #[arg(long, default_value_t = 0)]
     from: u64,
     /// Only this seed.

@@ -3,8 +3,9 @@
 use crate::pipe::Latency;
 use crate::random::Random;
 use crate::{
-    BUCKET_SEEDS, CHAIN_SEEDS, EARLY_ACK_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS, LIBRDKAFKA_SEEDS,
-    NETWORKED_SEEDS, OUTBOX_SEEDS, RECOVERY_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS, WAL_SEEDS,
+    BACKFILL_SEEDS, BUCKET_SEEDS, CHAIN_SEEDS, EARLY_ACK_SEEDS, HISTORY_SEEDS, LATE_BATCHES_SEEDS,
+    LIBRDKAFKA_SEEDS, NETWORKED_SEEDS, OUTBOX_SEEDS, RECOVERY_SEEDS, REGISTRY_SEEDS, TAKEOVER_SEEDS,
+    WAL_SEEDS,
 };
 use ottla_broker::host::{HostOptions, Snapshots};
 use ottla_core::config::Settings;
@@ -243,7 +244,8 @@ impl Plan {
             EARLY_ACK_SEEDS..RECOVERY_SEEDS => self.early_acks(c),
             RECOVERY_SEEDS..OUTBOX_SEEDS => self.recoveries(c),
             OUTBOX_SEEDS..CHAIN_SEEDS => self.outbox(c),
-            CHAIN_SEEDS.. => self.recoveries(c),
+            CHAIN_SEEDS..BACKFILL_SEEDS => self.recoveries(c),
+            BACKFILL_SEEDS.. => self.backfill(c),
         }
         self.crew.registrars = if (REGISTRY_SEEDS..WAL_SEEDS).contains(&seed) { 3 } else { 0 };
     }
@@ -386,11 +388,27 @@ impl Plan {
     }
 
     pub(crate) fn has_outbox(&self) -> bool {
-        self.seed >= OUTBOX_SEEDS
+        (OUTBOX_SEEDS..BACKFILL_SEEDS).contains(&self.seed)
     }
 
     pub(crate) fn has_chain(&self) -> bool {
-        self.seed >= CHAIN_SEEDS
+        (CHAIN_SEEDS..BACKFILL_SEEDS).contains(&self.seed)
+    }
+
+    /// A disk that has adopted segments in every other seed, and a machine that ends often.
+    fn backfill(&mut self, c: &mut Random) {
+        if self.seed.is_multiple_of(2) {
+            self.adoption(c);
+        } else {
+            self.specialize(c);
+        }
+        self.crew.ops = self.crew.ops.max(20);
+        self.faults.machine = c.pick(&[Some(300), Some(800), Some(2000)]);
+    }
+
+    /// Whether the broker begins without a bucket, and gets an archive later.
+    pub(crate) fn has_backfill(&self) -> bool {
+        self.seed >= BACKFILL_SEEDS
     }
 
     pub(crate) fn deletes_outbox_rows(&self) -> bool {
@@ -485,7 +503,7 @@ impl Plan {
 
     /// Whether the bucket is the archive of a disk.
     pub(crate) fn has_archive(&self) -> bool {
-        self.seed % 2 == 1 || self.has_chain()
+        self.seed % 2 == 1 || self.has_chain() || self.has_backfill()
     }
 
     /// Whether every read of the storage succeeds.

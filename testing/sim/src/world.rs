@@ -119,6 +119,8 @@ pub(crate) struct Figures {
     pub(crate) registrations: AtomicU64,
     /// Backups that have replaced the disk.
     pub(crate) recoveries: AtomicU64,
+    pub(crate) interrupted_backfills: AtomicU64,
+    pub(crate) completed_backfills: AtomicU64,
     /// Input that a worker has passed over after a failed transaction.
     pub(crate) skipped_records: AtomicU64,
     pub(crate) outbox_rows: AtomicU64,

@@ -145,6 +145,14 @@ fn each_order_gets_one_invoice_while_the_disk_is_replaced_from_its_archive() {
 }
 
 #[test]
+fn an_archive_is_added_to_a_disk_whose_broker_keeps_failing() {
+    let totals = totals(ottla_sim::BACKFILL_SEEDS, 2);
+    for name in ["interrupted backfills", "completed backfills"] {
+        assert!(totals[name] > 0, "no {name}");
+    }
+}
+
+#[test]
 fn an_outbox_publishes_each_row_once_while_the_broker_and_the_database_fail() {
     let totals = totals(ottla_sim::OUTBOX_SEEDS, 2);
     for name in ["outbox rows", "outbox recoveries", "power failures"] {

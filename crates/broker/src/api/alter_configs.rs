@@ -4,6 +4,7 @@
 
 mod broker;
 mod dead_letters;
+mod erasure;
 mod loggers;
 mod outbox;
 
@@ -20,6 +21,7 @@ use crate::work::{self, Pool};
 use ottla_core::catalog::{ANY_BROKER, AlterConfigs, ConfigChange, ConfigOp, ConfigTarget, TopicError};
 use ottla_core::config::{ConfigError, listener_of_store_key};
 use ottla_types::acl::Operation;
+use ottla_types::erasure::ERASURE;
 use ottla_wire::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse, alter_configs_response, incremental_alter_configs_response,
@@ -204,6 +206,16 @@ async fn alter(
         let resource = key(&one);
         if one.resource_type == OUTBOX {
             results.push(ResourceResult::new(resource, outbox::act(ctx, session, one, validate_only).await));
+            continue;
+        }
+        if one.resource_type == ERASURE {
+            results.push(match erasure::act(ctx, session, one, validate_only).await? {
+                Ok(stage) => ResourceResult {
+                    message: Some(stage.to_string().into()),
+                    ..ResourceResult::new(resource, Ok(()))
+                },
+                Err(rejection) => ResourceResult::new(resource, Err(rejection)),
+            });
             continue;
         }
         let keys: Vec<Text> = one.ops.iter().map(|(key, ..)| key.clone()).collect();

@@ -4,6 +4,7 @@
 
 mod deleted_topics;
 mod outboxes;
+mod spares;
 
 use super::common::authorization::{Verdict, denied_text};
 use super::common::config_rows::{
@@ -20,6 +21,7 @@ use crate::work::pieces::by_keys;
 use ottla_core::Shard;
 use ottla_core::config::Kind;
 use ottla_types::acl::Operation;
+use ottla_types::spare::SPARES;
 use ottla_types::undelete::DELETED_TOPICS;
 use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_wire::messages::describe_configs_response::{
@@ -90,6 +92,9 @@ pub(crate) async fn answer(
     }
     if let [DescribeConfigsResource { resource_type: OUTBOX, resource_name, .. }] = &resources[..] {
         return Ok(Outcome::Send(Box::pin(outboxes::answer(ctx, resource_name)).await?));
+    }
+    if let [DescribeConfigsResource { resource_type: SPARES, .. }] = resources[..] {
+        return Ok(Outcome::Send(spares::answer(ctx)));
     }
     if resources.len() > MAX_WITH_REPEATS {
         resources = merge(resources);

@@ -41,6 +41,11 @@ pub(crate) async fn answer(
         return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &why));
     }
     if let Some(update) = request.feature_updates.iter().rfind(is_level) {
+        let spares = ctx.health.spares();
+        if let Some(spare) = spares.iter().find(|spare| spare.highest_level < update.max_version_level) {
+            let why = format!("the spare at {} supports only level {}", spare.internal, spare.highest_level);
+            return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &why));
+        }
         let command = RaiseLevel { level: update.max_version_level, validate_only: request.validate_only };
         if let Err(error) = ctx.host.submit(command).await? {
             return Ok(refused(ErrorCode::INVALID_UPDATE_VERSION, &error.to_string()));

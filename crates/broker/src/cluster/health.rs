@@ -12,7 +12,8 @@
 //! ```
 //!
 //! A node yields only if another node is healthier, or if it cannot tell. So nodes that share a fault keep their roles.
-//! Each role gets a new state machine, and a node on standby may also claim the log.
+//! Each role gets a new state machine, and a node on standby may also claim the log. If such a node shares the leader's
+//! address, it counts as a spare for as long as it has no fault.
 
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ use crate::timing::{
     SAME_CAUSE_WINDOW,
 };
 use ottla_store::ClockSkew;
+use ottla_types::spare::Spare;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -42,6 +44,8 @@ pub(super) struct Report {
     pub(super) is_stalled: bool,
     /// It sees the log grow, and cannot connect to the leader.
     pub(super) is_cut_off: bool,
+    /// A spare lists itself, and the leader lists all spares.
+    pub(super) spares: Vec<Spare>,
 }
 
 /// Something that the node has observed.
@@ -75,6 +79,8 @@ pub(super) enum Event {
     LeaderInMinority(bool),
     /// On a replica: the leader has answered within a session.
     SessionAlive,
+    /// On a node that shares the leader's address: the leader has answered, and the node has caught up.
+    SpareAlive(Spare),
     SessionFailed(NodeFault),
     /// On a replica: a new connection to the leader.
     Connected(Report),
@@ -134,6 +140,8 @@ struct Following {
     is_cut_off: bool,
     reached_others: usize,
     is_leader_in_minority: bool,
+    /// This node, once it has followed a leader that has its address.
+    as_spare: Option<Spare>,
 }
 
 impl Health {
@@ -197,6 +205,11 @@ impl Health {
                     following.last_connection = now;
                 }
             }
+            Event::SpareAlive(spare) => {
+                following.last_session = now;
+                following.session_fault = None;
+                following.as_spare = Some(spare);
+            }
             Event::SessionFailed(fault) => following.session_fault = Some(fault),
             Event::Connected(report) => {
                 following.last_connection = now;
@@ -216,15 +229,21 @@ impl Health {
 
     /// What this node tells others. The caller adds the address.
     pub(super) fn report(&self, now: Duration) -> Report {
+        let state = self.visible_state(now);
         Report {
             address: String::new(),
-            state: self.state,
+            state,
             epoch: self.epoch,
             lacks_bucket: self.lacks_bucket(now),
             has_wrong_clock: self.wrong_clock.is_some(),
             wall_millis: self.wall_millis,
             is_stalled: self.leading.stalled_since.is_some(),
             is_cut_off: self.following.is_cut_off,
+            spares: match state {
+                NodeState::Spare => self.following.as_spare.iter().cloned().collect(),
+                NodeState::Leading => self.spares(now),
+                NodeState::StandingBy | NodeState::Serving | NodeState::Yielding => Vec::new(),
+            },
         }
     }
 
@@ -241,7 +260,7 @@ impl Health {
         let reason_to_yield = match self.state {
             NodeState::Leading => self.leader_must_yield(now),
             NodeState::Serving => self.replica_must_yield(now),
-            NodeState::StandingBy | NodeState::Yielding => None,
+            NodeState::StandingBy | NodeState::Spare | NodeState::Yielding => None,
         };
         if reason_to_yield.is_some() {
             self.state = NodeState::Yielding;
@@ -251,12 +270,25 @@ impl Health {
         let is_handicapped = is_alone || self.wrong_clock.is_some() || self.lacks_bucket(now);
         Verdict {
             status: NodeStatus {
-                state: self.state,
+                state: self.visible_state(now),
                 fault: self.reason_to_yield.clone().or_else(|| self.fault(now)),
+                spares: self.spares(now),
             },
             handicap: if is_handicapped { HANDICAP } else { Duration::ZERO },
             posts_notices,
         }
+    }
+
+    fn visible_state(&self, now: Duration) -> NodeState {
+        let is_spare = self.state == NodeState::StandingBy && self.following.as_spare.is_some();
+        if is_spare && self.fault(now).is_none() { NodeState::Spare } else { self.state }
+    }
+
+    /// The spares that the recent reports list.
+    fn spares(&self, now: Duration) -> Vec<Spare> {
+        let recent = self.reports.values().filter(|(time, _)| now < *time + REPORT_LIFETIME);
+        let current = recent.filter(|(_, report)| report.epoch == self.epoch);
+        current.flat_map(|(_, report)| report.spares.clone()).collect()
     }
 
     fn leader_must_yield(&self, now: Duration) -> Option<NodeFault> {
@@ -361,10 +393,12 @@ impl Health {
         self.worse_off_since.is_some_and(|since| now >= since + CONFIRMATION_TIME)
     }
 
-    /// The recent reports of the nodes that serve clients in this epoch.
+    /// The recent reports of the nodes that serve clients in this epoch, or are ready to.
     fn peers(&self, now: Duration) -> impl Iterator<Item = &Report> {
         let recent = self.reports.values().filter(move |(time, _)| now < *time + REPORT_LIFETIME);
-        let serves = |report: &&Report| matches!(report.state, NodeState::Serving | NodeState::Leading);
+        let serves = |report: &&Report| {
+            matches!(report.state, NodeState::Spare | NodeState::Serving | NodeState::Leading)
+        };
         recent.map(|(_, report)| report).filter(serves).filter(|report| report.epoch == self.epoch)
     }
 }

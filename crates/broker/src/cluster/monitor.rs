@@ -78,8 +78,11 @@ impl Monitor {
     }
 
     pub(super) fn report(&self) -> Report {
-        let address = format!("{}:{}", self.address.host, self.address.port);
-        Report { address, ..self.health.lock().report(self.start.elapsed()) }
+        Report { address: self.address_text(), ..self.health.lock().report(self.start.elapsed()) }
+    }
+
+    pub(super) fn address_text(&self) -> String {
+        format!("{}:{}", self.address.host, self.address.port)
     }
 
     pub(super) fn has_wal(&self) -> bool {
@@ -168,14 +171,18 @@ fn log_change(before: &NodeStatus, after: &NodeStatus) {
         return;
     }
     let Some(fault) = &after.fault else {
-        if before.state == after.state && after.state != NodeState::StandingBy {
+        if after.state == NodeState::Spare {
+            tracing::info!("this node is a spare, because it advertises the same address as the leader");
+        } else if before.state == after.state && after.state != NodeState::StandingBy {
             tracing::info!("this node is healthy again");
         }
         return;
     };
     let message = match after.state {
         NodeState::StandingBy => "this node is on standby because it cannot join the cluster",
-        NodeState::Serving | NodeState::Leading => "this node has a fault, and continues to serve clients",
+        NodeState::Spare | NodeState::Serving | NodeState::Leading => {
+            "this node has a fault, and continues to serve clients"
+        }
         NodeState::Yielding => "this node is no longer serving clients",
     };
     tracing::warn!(fault = fault.kind.name(), reason = fault.reason, "{message}");

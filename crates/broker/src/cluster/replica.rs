@@ -5,6 +5,8 @@
 //!      ▲                                      │ an error, a timeout, or the log names another leader
 //!      └──────────────── pause ◀──────────────┘
 //! ```
+//! A node with the leader's own address cannot register. It only asks for news, and is a *spare*.
+//!
 //! The node's [health](super::health) decides for how long it serves clients without a session.
 
 use super::health::Event;
@@ -22,6 +24,7 @@ use crate::timing::{EAGER_TIME, HEARTBEAT};
 use ottla_core::nodes::{BASE_LEVEL, RegisterNode};
 use ottla_types::LogPosition;
 use ottla_types::record::{NodeAddress, SharedSettings};
+use ottla_types::spare::Spare;
 use ottla_wire::messages::BrokerRegistrationRequest;
 use ottla_wire::messages::broker_registration_request::{Feature, Listener};
 use ottla_wire::{ErrorCode, Text};
@@ -30,6 +33,8 @@ use std::io;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
+
+const LEVEL_TOO_HIGH: &str = "the cluster level is higher than this node supports";
 
 /// The node's id once it has joined, or the reason why it can never join.
 pub(super) type Admission = Option<Result<i32, String>>;
@@ -79,7 +84,28 @@ impl Session<'_> {
         if error.get_ref().is_some_and(|inner| inner.is::<FallsBehind>()) {
             return NodeFault::new(FaultKind::Bucket, error);
         }
-        NodeFault::new(FaultKind::Leader, format!("the leader at {}:{}: {error}", leader.host, leader.port))
+        let mut reason = format!("the leader at {}:{}: {error}", leader.host, leader.port);
+        if self.has_address_of_leader() && self.monitor.address.host == leader.host {
+            reason.push_str("; nodes that share an address each need their own --advertise-internal");
+        }
+        NodeFault::new(FaultKind::Leader, reason)
+    }
+
+    fn has_address_of_leader(&self) -> bool {
+        let own = self.registration.listeners.first().map(|(_, address)| address);
+        self.route.nodes.borrow().iter().any(|node| node.internal.is_some() && node.address() == own)
+    }
+
+    async fn follow_as_spare(&self, mut news: NewsReader) -> io::Result<Infallible> {
+        let spare = Spare {
+            internal: self.monitor.address_text(),
+            highest_level: self.registration.max_level,
+            zone: self.registration.zone.clone(),
+        };
+        loop {
+            self.monitor.observe(Event::SpareAlive(spare.clone()));
+            follow_once(self.replica, self.monitor, &mut news, HEARTBEAT).await?;
+        }
     }
 
     async fn run(&self, leader: &NodeAddress, has_begun: &mut bool) -> io::Result<Infallible> {
@@ -103,6 +129,14 @@ impl Session<'_> {
                  cluster level {BASE_LEVEL}` against its nodes, and start this node again"
             );
             return self.give_up(misfit).await;
+        }
+        if self.has_address_of_leader() {
+            if self.registration.max_level < level {
+                return Err(io::Error::other(LEVEL_TOO_HIGH));
+            }
+            drop(news);
+            *has_begun = true;
+            return self.follow_as_spare(indexes).await;
         }
         let registered_at = self.register(&mut news.stream).await?;
         catch_up(replica, registered_at).await?;
@@ -161,10 +195,10 @@ impl Session<'_> {
         Err(io::Error::other(match ErrorCode(response.error_code) {
             ErrorCode::NONE => return Ok(LogPosition(response.broker_epoch.cast_unsigned())),
             ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
-                "a live node advertises the same address; give each node its own with --advertise"
+                "a replica advertises the same address; give each node its own with --advertise"
             }
             ErrorCode::INVALID_REGISTRATION => "its listener names differ from this node's",
-            ErrorCode::UNSUPPORTED_VERSION => "the cluster level is higher than this node supports",
+            ErrorCode::UNSUPPORTED_VERSION => LEVEL_TOO_HIGH,
             other => other.meaning(),
         }))
     }

@@ -10,6 +10,7 @@ use crate::peers::requests::{self, LiveNodes, PeerRequest};
 use crate::peers::service::{PrivateService, Service};
 use crate::timing::{HEARTBEAT, REPORT_TIMEOUT};
 use ottla_types::record::NodeAddress;
+use ottla_types::spare::Spare;
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
@@ -38,6 +39,30 @@ struct ReportMessage {
     is_cut_off: bool,
     #[prost(uint64, optional, tag = "9")]
     wall_millis: Option<u64>,
+    #[prost(message, repeated, tag = "10")]
+    spares: Vec<SpareMessage>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+struct SpareMessage {
+    #[prost(string, tag = "1")]
+    internal: String,
+    #[prost(int32, tag = "2")]
+    highest_level: i32,
+    #[prost(string, optional, tag = "3")]
+    zone: Option<String>,
+}
+
+impl From<Spare> for SpareMessage {
+    fn from(Spare { internal, highest_level, zone }: Spare) -> SpareMessage {
+        SpareMessage { internal, highest_level: highest_level.into(), zone }
+    }
+}
+
+impl From<SpareMessage> for Spare {
+    fn from(SpareMessage { internal, highest_level, zone }: SpareMessage) -> Spare {
+        Spare { internal, highest_level: highest_level.try_into().unwrap_or(i16::MAX), zone }
+    }
 }
 
 impl From<Report> for ReportMessage {
@@ -51,6 +76,7 @@ impl From<Report> for ReportMessage {
             wall_millis,
             is_stalled,
             is_cut_off,
+            spares,
         } = report;
         let is_serving = state == NodeState::Serving;
         let is_leading = state == NodeState::Leading;
@@ -64,6 +90,7 @@ impl From<Report> for ReportMessage {
             wall_millis,
             is_stalled,
             is_cut_off,
+            spares: spares.into_iter().map(Into::into).collect(),
         }
     }
 }
@@ -73,7 +100,8 @@ impl From<ReportMessage> for Report {
         let state = match (message.is_leading, message.is_serving) {
             (true, _) => NodeState::Leading,
             (false, true) => NodeState::Serving,
-            (false, false) => NodeState::StandingBy,
+            (false, false) if message.spares.is_empty() => NodeState::StandingBy,
+            (false, false) => NodeState::Spare,
         };
         let ReportMessage {
             address,
@@ -83,9 +111,21 @@ impl From<ReportMessage> for Report {
             wall_millis,
             is_stalled,
             is_cut_off,
+            spares,
             ..
         } = message;
-        Report { address, state, epoch, lacks_bucket, has_wrong_clock, wall_millis, is_stalled, is_cut_off }
+        let spares = spares.into_iter().map(Into::into).collect();
+        Report {
+            address,
+            state,
+            epoch,
+            lacks_bucket,
+            has_wrong_clock,
+            wall_millis,
+            is_stalled,
+            is_cut_off,
+            spares,
+        }
     }
 }
 

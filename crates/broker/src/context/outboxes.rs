@@ -5,13 +5,16 @@ mod lag;
 pub(crate) use lag::Lag;
 
 use super::Context;
+use crate::host::HostError;
 use ottla_core::config::OutboxSettings;
 use ottla_outbox::OutboxConfig;
 use ottla_outbox::status::{Action, Status};
 use ottla_sync::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::timeout;
 
 /// An operator's action, and where to send its outcome or the reason for refusing it.
 pub(crate) type ActionRequest = (Action, oneshot::Sender<Result<(), String>>);
@@ -120,13 +123,19 @@ impl Relays {
     }
 }
 
+const HOST_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
 impl Context {
     /// A request that is faster than the start of the relays would conclude that there are no outboxes.
-    pub(crate) async fn await_relays(&self) {
-        if self.role.writes_log() {
-            // The sender is alive, because it is borrowed.
-            let _ = self.relays.have_started.subscribe().wait_for(|have_started| *have_started).await;
+    pub(crate) async fn await_relays(&self) -> Result<(), HostError> {
+        let mut have_started = self.relays.have_started.subscribe();
+        while self.role.writes_log() && !*have_started.borrow_and_update() {
+            if timeout(HOST_CHECK_INTERVAL, have_started.changed()).await.is_err() {
+                // They never start if the host has ended.
+                self.host.peek(|_, _, _| ()).await?;
+            }
         }
+        Ok(())
     }
 
     /// The outboxes that this node relays, by name. It checks no permissions.

@@ -11,8 +11,9 @@ use super::housekeeping::Housekeeping;
 use ottla_core::Shard;
 use ottla_core::maintenance::{ErasureGoal, Planner};
 use ottla_store::{Log, RecoveryReport};
+use ottla_types::erasure::ErasureStage;
 use ottla_types::record::{LogRecord, PartitionRecord};
-use ottla_types::{LogPosition, Millis};
+use ottla_types::{LogPosition, Millis, Offset};
 use std::collections::BTreeMap;
 
 /// How often a pass checks whether its current stage has finished.
@@ -30,12 +31,27 @@ const DELAYS_BETWEEN_BUCKET_PASSES: i64 = 30;
 /// The positions of runs are thinned out when this many are known.
 const MAX_RUN_POSITIONS: usize = 4096;
 
+/// See [`ottla_types::erasure`].
+#[derive(Debug)]
+pub(crate) struct ErasureRequest {
+    /// The topic, the partition, and the offset before which it must be compacted.
+    pub(crate) ends: Vec<(String, i32, Offset)>,
+    pub(crate) since: Option<LogPosition>,
+    /// Only checks that the broker can erase from these partitions.
+    pub(crate) validate_only: bool,
+}
+
+/// The stage, and whether the call has started any work. The error says why the records cannot be erased.
+pub(crate) type ErasureReply = Result<(ErasureStage, bool), String>;
+
 /// Deletions that no pass has picked up yet.
 #[derive(Clone, Copy, Debug)]
 struct Request {
     due: Millis,
     /// The end of the last segment that may contain the deleted records. `None` if an earlier pass has freed it.
     tail: Option<LogPosition>,
+    /// The end of the log when a client last asked for this pass.
+    asked_at: Option<LogPosition>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -57,6 +73,7 @@ enum Stage {
 #[derive(Clone, Copy, Debug)]
 struct Pass {
     tail: Option<LogPosition>,
+    asked_at: Option<LogPosition>,
     stage: Stage,
     next_look: Millis,
     has_failed: bool,
@@ -88,6 +105,10 @@ pub(super) struct Erasure {
     /// A client, a tombstone or retention has deleted something since the start.
     has_deleted: bool,
     not_before: Millis,
+    /// The end of the log when a client last asked for a pass.
+    last_asked_at: Option<LogPosition>,
+    /// The same for the last such pass that has succeeded, and the time at which it ended.
+    last_fulfilled: Option<(LogPosition, Millis)>,
 }
 
 impl Erasure {
@@ -110,6 +131,8 @@ impl Erasure {
                 .collect(),
             has_deleted: false,
             not_before: Millis(0),
+            last_asked_at: None,
+            last_fulfilled: None,
         }
     }
 
@@ -138,6 +161,25 @@ impl Erasure {
         }
     }
 
+    /// Makes a pass over the whole log due at once, because a client is waiting for it.
+    pub(super) fn request_now(&mut self, now: Millis, log: &Log) {
+        let end = log.end();
+        let tail = Some(LogPosition(end.0.next_multiple_of(log.segment_size())));
+        self.has_deleted = true;
+        self.last_asked_at = Some(end);
+        self.add_request(Request { due: now, tail, asked_at: Some(end) });
+    }
+
+    /// Whether a client has asked for a pass that covers the deletions before this position.
+    pub(super) fn is_requested(&self, position: LogPosition) -> bool {
+        self.last_asked_at >= Some(position)
+    }
+
+    /// When such a pass has ended.
+    pub(super) fn end_of_pass_for(&self, position: LogPosition) -> Option<Millis> {
+        self.last_fulfilled.filter(|(asked_at, _)| *asked_at >= position).map(|(_, ended)| ended)
+    }
+
     fn note_run(&mut self, log: &Log, run: u64) {
         if self.run_positions.last_key_value().is_none_or(|(last, _)| *last < run) {
             if self.run_positions.len() >= MAX_RUN_POSITIONS {
@@ -151,8 +193,11 @@ impl Erasure {
 
     /// When [`Erasure::consider`] has something to do.
     pub(super) fn deadline(&self) -> Option<Millis> {
-        let due = || self.request.map(|request| request.due.max(self.not_before));
-        self.pass.map(|pass| pass.next_look).or_else(due)
+        let due = |request: Request| match request.asked_at {
+            Some(_) => request.due,
+            None => request.due.max(self.not_before),
+        };
+        self.pass.map(|pass| pass.next_look).or_else(|| self.request.map(due))
     }
 
     /// Whether [`Erasure::consider`] has something to do now.
@@ -165,13 +210,13 @@ impl Erasure {
         if let Some(position) = self.deleted.take() {
             let end = LogPosition(position.0.next_multiple_of(context.log.segment_size()));
             let tail = (end > self.freed_below).then_some(end);
-            self.add_request(Request { due: now.after(delay), tail });
+            self.add_request(Request { due: now.after(delay), tail, asked_at: None });
         }
         if self.deadline().is_none_or(|deadline| now < deadline) {
             return;
         }
         if self.pass.is_none() && context.is_full {
-            self.not_before = now.after(MIN_RETRY_DELAY);
+            self.request.iter_mut().for_each(|request| request.due = now.after(MIN_RETRY_DELAY));
         } else if let Some(pass) = self.pass.or_else(|| self.begin(now, delay, context.log)) {
             self.pass = self.advance(now, Pass { next_look: now.after(POLL_INTERVAL), ..pass }, &mut context);
         }
@@ -179,15 +224,19 @@ impl Erasure {
 
     fn add_request(&mut self, new: Request) {
         let old = self.request.unwrap_or(new);
-        self.request = Some(Request { due: old.due.min(new.due), tail: old.tail.max(new.tail) });
+        self.request = Some(Request {
+            due: old.due.min(new.due),
+            tail: old.tail.max(new.tail),
+            asked_at: old.asked_at.max(new.asked_at),
+        });
     }
 
     fn begin(&mut self, now: Millis, delay: Millis, log: &Log) -> Option<Pass> {
-        let Request { tail, .. } = self.request.take()?;
+        let Request { tail, asked_at, .. } = self.request.take()?;
         if self.has_deleted && log.reader().has_bucket() {
             self.not_before = now.after(Millis(delay.0 * DELAYS_BETWEEN_BUCKET_PASSES));
         }
-        Some(Pass { tail, stage: Stage::EndingSegment, next_look: now, has_failed: false })
+        Some(Pass { tail, asked_at, stage: Stage::EndingSegment, next_look: now, has_failed: false })
     }
 
     /// Returns none when the pass has ended.
@@ -234,7 +283,7 @@ impl Erasure {
                 log.erase_remnants(below);
                 self.finish(now, pass, log);
                 if let Some(due) = context.planner.end_of_erasure_grace() {
-                    self.add_request(Request { due, tail: None });
+                    self.add_request(Request { due, tail: None, asked_at: None });
                 }
                 return None;
             }
@@ -246,9 +295,10 @@ impl Erasure {
         if pass.has_failed {
             tracing::warn!("deleted records remain in files because a job failed; it will be retried");
             let due = now.after(self.delay.unwrap_or_default().max(MIN_RETRY_DELAY));
-            return self.add_request(Request { due, tail: pass.tail });
+            return self.add_request(Request { due, tail: pass.tail, asked_at: pass.asked_at });
         }
         self.freed_below = self.freed_below.max(pass.tail.unwrap_or(self.freed_below));
+        self.last_fulfilled = pass.asked_at.map(|asked_at| (asked_at, now)).or(self.last_fulfilled);
         if self.has_deleted && log.keeps_history() {
             log.report_when_freed(
                 "erasure pass complete: records deleted before it began remain only in the history",

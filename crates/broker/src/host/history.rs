@@ -117,7 +117,8 @@ impl HistoryTimer {
                 self.next_look = now.after(Millis(interval.0 / 4).min(*LOOK_INTERVAL.end()));
                 log.expire_history(elapsed.since(window));
                 let is_due = log.last_checkpoint().is_none_or(|last| {
-                    elapsed.since(last.elapsed) >= interval || shard.wall(now) < last.wall
+                    let precedes_archive = last.position < log.reader().archive_start().0;
+                    elapsed.since(last.elapsed) >= interval || shard.wall(now) < last.wall || precedes_archive
                 });
                 if is_due && housekeeping.request_checkpoint() {
                     // Each checkpoint needs a position of its own, also in an idle log.

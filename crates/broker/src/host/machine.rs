@@ -306,6 +306,7 @@ impl Machine {
             Message::Read(scope, look, traced) => self.read(now, scope, look, traced),
             Message::Peek(look) => look(&self.shard, now, &mut self.shard.watchers()),
             Message::TailRoom(caller) => drop(caller.send(self.tail_has_room(now))),
+            Message::Erase(request, caller) => drop(caller.send(self.continue_erasure(now, &request))),
             Message::Durable(position) => self.became_durable(now, position),
             Message::Snapshot(done) => self.housekeeping.begin_snapshot(&self.shard, &self.log, Some(done)),
             Message::SnapshotPiece => self.housekeeping.next_piece(&self.shard, &self.log),

@@ -36,6 +36,7 @@ use super::Message;
 use super::mailbox::Mailbox;
 use crate::Metrics;
 use crate::observe::metrics::JobMetrics;
+use crate::timing::HEARTBEAT;
 use object_sweep::ObjectSweep;
 use ottla_core::Shard;
 use ottla_core::maintenance::{Action, Conditions, JobId, JobKind, Planner, ReplayBounds, Storage, Tail};
@@ -98,6 +99,7 @@ impl Rewriter {
         let storage = Storage {
             segment_bytes: log.segment_size(),
             has_bucket: reader.has_bucket(),
+            archive_start: reader.archive_start(),
             holes_free_space: reader.holes_free_space(),
         };
         let is_new_log = recovered.snapshot.is_none() && recovered.records == 0;
@@ -165,6 +167,26 @@ impl Rewriter {
             }
         }
         true
+    }
+
+    /// Schedules the deletion of the data objects that were released by this time. False if that has to wait.
+    pub(super) fn sweep_objects_released_at(
+        &mut self,
+        time: Millis,
+        now: Millis,
+        shard: &Shard,
+        log: &Log,
+    ) -> bool {
+        if shard.needed_objects().next == 0 {
+            return true;
+        }
+        // A replica closes the numbers of its objects once per heartbeat.
+        let is_possible =
+            now.since(time) >= Millis(2 * HEARTBEAT.as_millis() as i64) && !self.planner.is_flushing();
+        if is_possible {
+            self.object_sweep.sweep(now, shard, log);
+        }
+        is_possible
     }
 
     fn carry_out(&mut self, now: Millis, actions: Vec<Action>) {

@@ -1,6 +1,7 @@
 //! What a node of a cluster reports about its own health: to `/ready`, to its metrics, and to the code that changes
 //! its role. The module `cluster::health` decides it.
 
+use ottla_types::spare::Spare;
 use tokio::sync::watch;
 
 /// The cause of a node's fault.
@@ -66,6 +67,8 @@ pub(crate) enum NodeState {
     /// It serves no clients: it replays the log, waits for a store, or tries to join the leader.
     #[default]
     StandingBy,
+    /// It shares the leader's address, so it serves no clients, but follows the log and is ready to take over.
+    Spare,
     /// It serves clients as a replica.
     Serving,
     /// It writes the log, and serves clients.
@@ -81,6 +84,8 @@ pub(crate) struct NodeStatus {
     pub(crate) state: NodeState,
     /// Always set while the node is yielding.
     pub(crate) fault: Option<NodeFault>,
+    /// The spares of the cluster. A replica has them from the leader.
+    pub(crate) spares: Vec<Spare>,
 }
 
 /// The status of one node, across all its roles. Clones share it.
@@ -91,6 +96,22 @@ impl NodeHealth {
     /// The current fault.
     pub fn fault(&self) -> Option<NodeFault> {
         self.0.borrow().fault.clone()
+    }
+
+    /// Whether this node is a spare that is ready to take over.
+    pub fn is_spare(&self) -> bool {
+        self.0.borrow().state == NodeState::Spare
+    }
+
+    /// Waits until [`NodeHealth::is_spare`] is true.
+    pub async fn until_spare(&self) {
+        // The sender is in `self`, so the wait cannot fail.
+        let _ = self.0.subscribe().wait_for(|status| status.state == NodeState::Spare).await;
+    }
+
+    /// The spares that were ready within the last seconds.
+    pub fn spares(&self) -> Vec<Spare> {
+        self.0.borrow().spares.clone()
     }
 
     /// The reason why the node must end its role, if it must.
@@ -113,7 +134,8 @@ impl NodeHealth {
 
     /// Call this when the role has ended. The last fault remains the reason, unless there is a newer one.
     pub fn stand_by(&self, fault: Option<NodeFault>) {
-        self.publish(NodeStatus { state: NodeState::StandingBy, fault: fault.or_else(|| self.fault()) });
+        let fault = fault.or_else(|| self.fault());
+        self.publish(NodeStatus { state: NodeState::StandingBy, fault, spares: Vec::new() });
     }
 
     /// Returns the previous status.

@@ -4,7 +4,7 @@ use crate::connection::{metrics_page, plain_http};
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use ottla_node::Http;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// Longer than the broker waits for its log.
@@ -12,6 +12,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Check that a broker is ready and its log accepts records. Exits with status 0 if so, and 1 otherwise.
+///
+/// A spare that is ready to take over passes too, and prints `spare`.
 #[derive(clap::Args)]
 pub(crate) struct Health {
     /// The broker's HTTP address.
@@ -39,17 +41,24 @@ impl Health {
             ));
         };
         let begun = Instant::now();
-        while let Err(why) = check(address) {
-            if begun.elapsed().as_secs() >= self.wait {
-                return Err(Failure::new(format!("the broker at http://{address} is not ready: {why}")));
+        let status = loop {
+            match check(address) {
+                Ok(status) => break status,
+                Err(why) if begun.elapsed().as_secs() >= self.wait => {
+                    return Err(Failure::new(format!("the broker at http://{address} is not ready: {why}")));
+                }
+                Err(_) => std::thread::sleep(RETRY_INTERVAL),
             }
-            std::thread::sleep(RETRY_INTERVAL);
-        }
-        Ok(if self.output.is_json() { out.json(&json!({ "status": "ready" })) } else { out.line("ready") }?)
+        };
+        Ok(if self.output.is_json() { out.json(&json!({ "status": status })) } else { out.line(status) }?)
     }
 }
 
-fn check(address: &str) -> Result<(), String> {
-    let (status, body) = plain_http::get(&format!("http://{address}/ready"), REQUEST_TIMEOUT)?;
-    if status.is_success() { Ok(()) } else { Err(body) }
+fn check(address: &str) -> Result<&'static str, String> {
+    let (status, body) = plain_http::get(&format!("http://{address}/ready?spare=ok"), REQUEST_TIMEOUT)?;
+    if !status.is_success() {
+        return Err(body);
+    }
+    let is_spare = serde_json::from_str::<Value>(&body).is_ok_and(|body| body["status"] == "spare");
+    Ok(if is_spare { "spare" } else { "ready" })
 }

@@ -126,6 +126,10 @@ impl AclPlan {
             }
             return Ok(AclPlan::default());
         };
+        let revoked =
+            declared.keys().filter(|acl| !diff.may_exist(&format!("ACL {acl}"), live.contains(acl)));
+        let revoked = BTreeSet::from_iter(revoked);
+        plan.created.retain(|acl| !revoked.contains(acl));
         plan.created.iter().for_each(|acl| diff.add(Change::new(Action::Create, "ACL", acl.to_string())));
         let own = target.principal();
         for acl in live.into_iter().filter(|acl| !declared.contains_key(acl)) {

@@ -29,7 +29,7 @@ pub(crate) struct Apply {
     /// Comma-separated kinds of which everything that the files do not declare is removed.
     #[arg(long, value_enum, value_name = "KINDS", value_delimiter = ',')]
     prune: Vec<Kind>,
-    /// Confirm the changes that can delete records or lock you out.
+    /// Confirm the changes that can delete records, move keys or lock you out.
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]

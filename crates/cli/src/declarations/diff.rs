@@ -1,5 +1,6 @@
 //! The differences between the files and a cluster, as the user sees them, and which of them a run acts on.
 
+use super::grants::{Grant, Grants};
 use crate::failure::Failure;
 use clap::ValueEnum;
 use serde::Serialize;
@@ -79,8 +80,9 @@ impl fmt::Display for Change {
 #[derive(Debug, Default)]
 pub(super) struct Diff {
     pruned: BTreeSet<Kind>,
-    /// Nobody can confirm anything, and a cluster that has drifted from its files must still be able to restart.
-    is_startup: bool,
+    /// Set at startup. Nothing can be confirmed then, and a cluster that has drifted from its files must still be able
+    /// to restart.
+    pub(super) grants: Option<Grants>,
     pub(super) changes: Vec<Change>,
     /// How many things of each kind the cluster has beyond the files.
     pub(super) undeclared: BTreeMap<Kind, usize>,
@@ -93,8 +95,25 @@ impl Diff {
         Diff { pruned, ..Diff::default() }
     }
 
-    pub(super) fn at_startup() -> Diff {
-        Diff { is_startup: true, ..Diff::default() }
+    pub(super) fn at_startup(grants: Grants) -> Diff {
+        Diff { grants: Some(grants), ..Diff::default() }
+    }
+
+    /// Notes a declared user, ACL or outbox. Returns false if the run must leave it missing, because it was revoked.
+    pub(super) fn may_exist(&mut self, object: &str, exists: bool) -> bool {
+        let is_new = self.grants.as_mut().is_none_or(|grants| grants.add(Grant::Object(object)));
+        if !is_new && !exists {
+            self.notes.push(format!(
+                "{object} was deleted after an earlier start, so only `ottla apply` creates it again"
+            ));
+        }
+        is_new || exists
+    }
+
+    /// Notes the password and the settings of such an object. Returns false if an earlier start has stored the same
+    /// ones, because an operator may have changed them since.
+    pub(super) fn may_store(&mut self, object: &str, values: &[&str]) -> bool {
+        self.grants.as_mut().is_none_or(|grants| grants.add(Grant::Secret { object, values }))
     }
 
     /// Adds a change that destroys nothing.
@@ -105,7 +124,7 @@ impl Diff {
 
     /// Adds a change that may be dangerous. Returns whether the run includes it.
     pub(super) fn admit(&mut self, change: Change) -> bool {
-        if self.is_startup && change.danger.is_some() {
+        if self.grants.is_some() && change.danger.is_some() {
             self.notes.push(format!("only `ottla apply` can make this change: {change}"));
             return false;
         }
@@ -124,7 +143,7 @@ impl Diff {
 
     /// Notes a declaration that the cluster has outgrown.
     pub(super) fn conflict(&mut self, failure: Failure) -> Result<(), Failure> {
-        if !self.is_startup {
+        if self.grants.is_none() {
             return Err(failure);
         }
         self.notes.push(failure.what().to_owned());

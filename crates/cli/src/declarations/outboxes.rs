@@ -118,6 +118,11 @@ impl Outbox {
         diff: &mut Diff,
     ) -> Option<IncrementalAlterConfigsRequest> {
         let object = format!("outbox {name}");
+        let settings = self.settings.iter().flat_map(|(key, value)| [key, value]);
+        let values = Vec::from_iter(settings.chain(&self.password).map(String::as_str));
+        if !(diff.may_exist(&object, live.is_some()) && diff.may_store(&object, &values)) {
+            return None;
+        }
         let mut changes = Vec::new();
         // A URL is not shown, because the broker has yet to refuse one that contains a password.
         let shown = |key: &str, old: Option<&str>, new: Option<&str>| match key {

@@ -125,12 +125,14 @@ impl TopicPlan {
             let what = format!("topic {name:?} has {live} partitions, which cannot be reduced to {wanted}");
             diff.conflict(topic.place.error(what).remedy(format!("Declare {live}, or use a new topic.")))?;
         } else if wanted > live {
-            diff.add(Change::new(
+            let growth = Change::new(
                 Action::Update,
                 format!("topic {name}"),
                 format!("partitions {live} -> {wanted}"),
-            ));
-            self.grown.push((name.to_owned(), wanted));
+            );
+            if diff.admit(growth.with_danger(Some("moves keys to other partitions"))) {
+                self.grown.push((name.to_owned(), wanted));
+            }
         }
         Ok(())
     }

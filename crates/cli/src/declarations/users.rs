@@ -77,6 +77,10 @@ impl UserPlan {
         let mut unverified = 0;
         for ((name, user), has_password) in declared.iter().zip(verdicts) {
             let existing = live.remove(name).unwrap_or_default();
+            let object = format!("user {name}");
+            if !diff.may_exist(&object, !existing.is_empty()) {
+                continue;
+            }
             let credentials = user.value.credentials(&existing);
             let added =
                 Vec::from_iter(credentials[existing.len()..].iter().map(|(mechanism, _)| mechanism.name()))
@@ -89,7 +93,10 @@ impl UserPlan {
                 }
                 continue;
             };
-            let object = format!("user {name}");
+            let mechanisms = user.value.mechanisms.iter().map(|mechanism| mechanism.name());
+            if !diff.may_store(&object, &Vec::from_iter(mechanisms.chain([password.as_str()]))) {
+                continue;
+            }
             match has_password {
                 _ if existing.is_empty() => diff.add(Change::new(Action::Create, object, added)),
                 _ if !added.is_empty() => {

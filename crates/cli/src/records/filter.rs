@@ -1,5 +1,6 @@
-//! The filters of `ottla consume` and `ottla redrive`. A record is selected if it passes all of them.
+//! The filters of `ottla consume`, `ottla redrive` and `ottla erase`. A record is selected if it passes all of them.
 
+use crate::failure::Failure;
 use crate::output::terminal::say;
 use crate::registry::decoder::{DecodedRecord, RecordPart};
 use bytes::Bytes;
@@ -36,6 +37,22 @@ pub(super) struct RecordFilter {
 }
 
 impl RecordFilter {
+    /// Whether it selects every record.
+    pub(super) fn is_empty(&self) -> bool {
+        !self.reads(RecordPart::Key) && !self.reads(RecordPart::Value) && self.grep_header.is_empty()
+    }
+
+    /// Adds the condition that the key is one of these, as plain text or as a JSON string. No keys add no condition.
+    pub(super) fn require_one_of_keys(&mut self, keys: &[String]) -> Result<(), Failure> {
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let keys = Vec::from_iter(keys.iter().map(|key| regex_lite::escape(key))).join("|");
+        let pattern = Regex::new(&format!("^(?:{keys}|\"(?:{keys})\")$"));
+        self.grep_key.push(pattern.map_err(|error| Failure::usage(format!("too many keys: {error}")))?);
+        Ok(())
+    }
+
     /// Whether it looks into the key or the value.
     pub(super) fn reads(&self, part: RecordPart) -> bool {
         match part {

@@ -4,7 +4,9 @@ use super::logging::Logging;
 use super::{failed, refused, systemd};
 use crate::declarations::startup;
 use crate::signals::{reload_signal, stop_signal};
+use ottla_broker::NodeHealth;
 use ottla_node::{Broker, BrokerFailure, Config, StartError};
+use std::convert::Infallible;
 use std::fmt::Write;
 use std::pin::pin;
 use std::process::ExitCode;
@@ -14,13 +16,15 @@ use std::time::Instant;
 pub(super) async fn serve(config: &Config, logging: &Logging, mut started: Instant) -> Result<(), ExitCode> {
     let mut stop_requested = pin!(stop_signal());
     let mut previous = None;
+    let health = NodeHealth::default();
     let outcome = loop {
         let start = tokio::select! {
             // The handler is installed first, because Linux drops the signals that process 1 does not handle.
             biased;
             () = &mut stop_requested => return Ok(()),
             never = systemd::starting() => match never {},
-            start = start(config.clone(), previous.take()) => start,
+            start = start(config.clone(), previous.take(), health.clone()) => start,
+            never = announce_spare(&health) => match never {},
         };
         let broker = match start {
             Ok(broker) => broker,
@@ -48,14 +52,16 @@ pub(super) async fn serve(config: &Config, logging: &Logging, mut started: Insta
 }
 
 /// Starts the broker on a thread of its own, because the start may last until the process ends.
-async fn start(config: Config, previous: Option<Broker>) -> Result<Broker, StartError> {
+async fn start(config: Config, previous: Option<Broker>, health: NodeHealth) -> Result<Broker, StartError> {
     // Without a handler, SIGHUP would end the process.
     let _reloads = reload_signal();
     let (sender, started) = tokio::sync::oneshot::channel();
     let no_thread = |source| StartError::System { what: "a thread", source };
     std::thread::Builder::new()
         .spawn(move || {
-            drop(sender.send(previous.map_or_else(|| startup::start(&config), Broker::into_next_role)))
+            drop(
+                sender.send(previous.map_or_else(|| startup::start(&config, health), Broker::into_next_role)),
+            )
         })
         .map_err(no_thread)?;
     started.await.map_err(|ended| no_thread(std::io::Error::other(ended)))?
@@ -86,6 +92,14 @@ async fn announce(broker: &Broker, started: Instant) {
         "started"
     );
     systemd::ready(broker.describe());
+    std::future::pending().await
+}
+
+/// A spare has no clients to serve, but its start is complete.
+async fn announce_spare(health: &NodeHealth) -> Infallible {
+    health.until_spare().await;
+    println!("Ottla waits as a spare, ready to take over");
+    systemd::ready("a spare, ready to take over");
     std::future::pending().await
 }
 

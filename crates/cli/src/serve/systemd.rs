@@ -1,7 +1,7 @@
 //! Tells systemd how `ottla serve` is doing, by the protocol of sd_notify(3). Without `NOTIFY_SOCKET` it does nothing.
 //!
-//! A broker is ready when it serves clients. A node of a cluster that changes its role stays ready for systemd, which
-//! has no way back to "activating"; only its status line changes.
+//! A broker is ready when it serves clients, or is a spare. A node of a cluster that changes its role stays ready for
+//! systemd, which has no way back to "activating"; only its status line changes.
 
 use std::convert::Infallible;
 use std::ffi::OsStr;
@@ -26,7 +26,7 @@ pub(crate) async fn starting() -> Infallible {
         notify("STATUS=joining the cluster again");
     } else {
         let extension = format!("EXTEND_TIMEOUT_USEC={}\nSTATUS=opening the log", EXTENSION.as_micros());
-        while notify(&extension) {
+        while !HAS_BEEN_READY.load(Ordering::Relaxed) && notify(&extension) {
             tokio::time::sleep(EXTENSION_INTERVAL).await;
         }
     }

@@ -113,7 +113,10 @@ impl Source {
             return Ok((history, end));
         }
         let history = HistoryReader::of_folder(Arc::new(self.folder()?))?;
-        let end = history.backup_time().unwrap_or(now);
+        let end = match history.backup_time() {
+            _ if history.continues_in_archive() => last_time(&history)?,
+            time => time.unwrap_or(now),
+        };
         Ok((history, end))
     }
 

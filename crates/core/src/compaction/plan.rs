@@ -2,6 +2,7 @@
 
 use super::{Cleanable, Stretch, cleanable};
 use crate::catalog::Topic;
+use crate::config::CompactionLimits;
 use crate::partitions::{Install, PartLimits, Partition, RetentionClass, size};
 use ottla_types::record::{AbortedTransaction, ProducerState, RunPart, StoredBatch};
 use ottla_types::{Millis, Offset, TopicPartition};
@@ -77,7 +78,7 @@ fn bytes(batch: &StoredBatch) -> u64 {
 
 impl Partition {
     /// What a pass at the wall time `now` would cover, if one is due.
-    pub(crate) fn cleanable(&self, now: Millis, topic: &Topic) -> Option<Cleanable> {
+    pub(crate) fn cleanable(&self, now: Millis, limits: &CompactionLimits) -> Option<Cleanable> {
         let newest = |latest: Millis, appended: Millis| if latest >= Millis(0) { latest } else { appended };
         let arrived = |latest, appended| self.estimate_arrival(newest(latest, appended));
         let parts = self.parts().iter().map(|part| Stretch {
@@ -99,6 +100,12 @@ impl Partition {
             horizon: Millis::NONE,
         });
         let stretches = parts.chain(batches);
-        cleanable(now, &topic.settings.compaction, self.last_stable(), self.bytes(), stretches)
+        cleanable(now, limits, self.last_stable(), self.bytes(), stretches)
+    }
+
+    /// Whether a pass has seen every record before this offset.
+    pub fn is_compacted_before(&self, end: Offset) -> bool {
+        let mut parts = self.parts().iter().take_while(|part| part.base_offset < end);
+        parts.all(|part| part.clean) && self.tail().next().is_none_or(|batch| batch.base_offset >= end)
     }
 }

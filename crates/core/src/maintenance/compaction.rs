@@ -13,13 +13,15 @@ use super::context::{Context, PlannedJob};
 use super::flush::FlushLane;
 use super::job::{Compaction, CompactionStep, JobReport, PartPlace, Task};
 use super::limits::RETRY_DELAY;
+use super::run_table::RunTable;
 use crate::catalog::Topic;
 use crate::compaction::{Cleanable, Compactable, PassState};
+use crate::config::CompactionLimits;
 use crate::partitions::Partition;
 use crate::shard::Shard;
 use ottla_types::record::RunPart;
 use ottla_types::{Millis, Offset, TopicPartition, debug_check};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// How many partitions, parts and batches one poll examines while searching for partitions that are due.
 const MAX_ENTRIES_PER_POLL: usize = 16_384;
@@ -27,6 +29,17 @@ const MAX_ENTRIES_PER_POLL: usize = 16_384;
 const SHARED_JOB_BYTES: u64 = 256 << 20;
 /// How many times a pass waits for disk space before it yields to other partitions.
 const MAX_WAITS_FOR_ROOM: u32 = 3;
+
+/// Why a partition cannot be compacted up to an offset now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CompactionObstacle {
+    /// It began before that offset.
+    OpenTransaction,
+    /// `min.compaction.lag.ms` protects an earlier record.
+    MinimumLag,
+    /// A batch is damaged, or has too many keys.
+    Damage,
+}
 
 /// A search through all partitions.
 #[derive(Debug, Default)]
@@ -55,14 +68,48 @@ pub(super) struct CompactionLane {
     /// Searches are `log.cleaner.backoff.ms` apart, because a small, busy partition is due again at once.
     next_search: Millis,
     search: Option<Search>,
-    /// The partitions that are due, the dirtiest first.
+    /// The partitions that are due: the requested ones, and then the dirtiest first.
     queue: VecDeque<(TopicPartition, Cleanable)>,
     pass: Option<LongPass>,
     has_shared_job: bool,
     uncleanable: BTreeSet<TopicPartition>,
+    /// The partitions that a client is waiting for, each with the offset before which it must be compacted.
+    requested: BTreeMap<TopicPartition, Offset>,
 }
 
 impl CompactionLane {
+    /// Makes a partition due, however little of it is dirty. Returns whether the request is new.
+    pub(super) fn request(
+        &mut self,
+        now: Millis,
+        shard: &Shard,
+        runs: &RunTable,
+        (at, end): (TopicPartition, Offset),
+    ) -> Result<bool, CompactionObstacle> {
+        // Adopted batches are on their way to runs, and the client asks again.
+        let Some((topic, partition)) = compacted(shard, at) else { return Ok(false) };
+        let end = end.min(partition.next_offset());
+        let is_damaged = |part: &RunPart| runs.is_damaged(PartPlace::of(part));
+        if self.uncleanable.contains(&at) || partition.parts().iter().any(is_damaged) {
+            return Err(CompactionObstacle::Damage);
+        }
+        if cleanable_on_request(shard.retention_time(now), topic, partition, end).is_none() {
+            // The part with that offset may end behind the start of a later transaction.
+            let is_open = partition.last_stable() < partition.next_offset();
+            let has_lag = topic.settings.compaction.min_lag > Millis(0);
+            let is_lag = has_lag && (!is_open || partition.last_stable() >= end);
+            return Err(if is_lag {
+                CompactionObstacle::MinimumLag
+            } else {
+                CompactionObstacle::OpenTransaction
+            });
+        }
+        self.next_search = self.next_search.min(now);
+        let earlier = self.requested.get(&at).copied();
+        self.requested.insert(at, earlier.map_or(end, |earlier| earlier.max(end)));
+        Ok(earlier < Some(end))
+    }
+
     pub(super) fn is_active(&self) -> bool {
         self.pass.is_some() || !self.queue.is_empty() || self.has_shared_job
     }
@@ -109,12 +156,19 @@ impl CompactionLane {
             if let Some((topic, partition)) = compacted(shard, at).filter(|_| !self.uncleanable.contains(&at))
             {
                 effort += partition.parts().len() + partition.tail_entries();
-                search.found.extend(
-                    partition.cleanable(shard.retention_time(context.now), topic).map(|due| (at, due)),
-                );
+                let now = shard.retention_time(context.now);
+                let requested = self.requested.get(&at).filter(|end| !partition.is_compacted_before(**end));
+                let due = requested
+                    .and_then(|end| cleanable_on_request(now, topic, partition, *end))
+                    .or_else(|| partition.cleanable(now, &topic.settings.compaction));
+                search.found.extend(due.map(|due| (at, due)));
             }
         }
+        self.requested.retain(|at, end| {
+            compacted(shard, *at).is_some_and(|(_, partition)| !partition.is_compacted_before(*end))
+        });
         search.found.sort_by(|(_, one), (_, other)| other.ratio.total_cmp(&one.ratio));
+        search.found.sort_by_key(|(at, _)| !self.requested.contains_key(at));
         let reaches_tail = |(at, last): &(TopicPartition, Offset)| {
             let first = shard.partitions().get(*at).and_then(|partition| partition.tail().next());
             first.is_some_and(|batch| batch.last_offset <= *last)
@@ -255,6 +309,16 @@ fn compacted(shard: &Shard, at: TopicPartition) -> Option<(&Topic, &Partition)> 
     let partition = shard.partitions().get(at).filter(|partition| !partition.has_adopted())?;
     (shard.catalog().settings().cleaner_enable && !shard.import().is_unfinished())
         .then_some((topic, partition))
+}
+
+/// All that may be compacted, including the active end, provided that it covers the offsets before `end`.
+fn cleanable_on_request(now: Millis, topic: &Topic, partition: &Partition, end: Offset) -> Option<Cleanable> {
+    const ANY_AGE: Millis = Millis(i64::MIN);
+    let limits = topic.settings.compaction;
+    // Without a minimum lag, a producer whose clock is ahead must not delay the request.
+    let min_lag = if limits.min_lag > Millis(0) { limits.min_lag } else { ANY_AGE };
+    let limits = CompactionLimits { min_lag, segment_ms: ANY_AGE, dirty_ratio: 0.0, ..limits };
+    partition.cleanable(now, &limits).filter(|due| due.to.plus(1) >= end)
 }
 
 fn ending_by(parts: &[RunPart], last: Offset) -> &[RunPart] {

@@ -196,7 +196,8 @@ fn fit_into_memory(context: &Context<'_>, plan: &mut TailPlan) -> bool {
 }
 
 /// The position up to which the tail is due to be flushed. It is due when it has reached half of its limit, in whole
-/// segments or in batches, when a Produce is waiting for room, or when that makes room on a nearly full disk.
+/// segments or in batches, when a Produce is waiting for room, when that makes room on a nearly full disk, or when it
+/// begins before the archive.
 #[inline]
 pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditions) -> Option<LogPosition> {
     let Conditions { durable, has_waiting_producers, .. } = *conditions;
@@ -208,6 +209,9 @@ pub(super) fn due(partitions: &Partitions, limits: &Limits, conditions: &Conditi
     }
     // Markers have no position either, and may fill the tail alone.
     let oldest = partitions.oldest_live().unwrap_or(durable);
+    if oldest < limits.storage.archive_start {
+        return Some(limits.end_of_flush(oldest).min(limits.storage.archive_start));
+    }
     let sealed = limits.segment_start(durable);
     if conditions.is_scarce && oldest < sealed && frees_space(partitions, conditions) {
         // Deleted records take space until the live ones have left their segment. Each segment is freed before the

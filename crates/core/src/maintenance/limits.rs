@@ -19,6 +19,8 @@ pub struct Storage {
     pub segment_bytes: u64,
     /// Runs are objects in a bucket. They take no disk space, and cannot have holes.
     pub has_bucket: bool,
+    /// An archive that was added later has no segment before this position, so their batches must go to runs.
+    pub archive_start: LogPosition,
     /// Punching a hole into a segment gives its space back.
     pub holes_free_space: bool,
 }

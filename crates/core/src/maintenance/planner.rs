@@ -2,18 +2,20 @@
 
 use super::adopter::Adopter;
 use super::classes::Classes;
+use super::compaction::CompactionObstacle;
 use super::context::{Context, PlannedJob};
 use super::erasure::ErasureGoal;
 use super::job::{Action, Job, JobFailure, JobId, JobKind, JobReport, Task};
 use super::lanes::{Lane, Lanes, RunningJob};
 use super::limits::{Conditions, Limits, ReplayBounds, Storage};
 use super::run_table::RunTable;
+use super::sweeps::SweepLane;
 use super::tail_bound::{Tail, TailBound};
 use super::windows::Generation;
 use super::{flush, holes, merge};
 use crate::shard::Shard;
 use ottla_types::record::{CatalogRecord, LogRecord, PartitionRecord};
-use ottla_types::{LogPosition, Millis, Offset, TopicPartition, debug_check};
+use ottla_types::{LogPosition, Millis, Offset, TopicId, TopicPartition, debug_check};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -55,9 +57,7 @@ impl Planner {
         }
         let mut lanes = Lanes::new();
         lanes.flush.adopter = Adopter::new(&limits, replayed);
-        for segment in shard.partitions().adopted_segments() {
-            lanes.sweeps.note_loss(segment..segment + 1);
-        }
+        lanes.sweeps = SweepLane::new(shard, storage);
         Planner {
             limits,
             classes,
@@ -334,6 +334,26 @@ impl Planner {
     /// The newest segment that cannot be swept until both snapshots are past it.
     pub fn segment_awaiting_snapshots(&self) -> Option<u64> {
         self.lanes.sweeps.blocked_by_replay
+    }
+
+    /// Compacts a partition at least up to `end`, whatever its dirty ratio. Returns whether the request is new.
+    ///
+    /// # Errors
+    /// That is not possible now.
+    pub fn compact_now(
+        &mut self,
+        now: Millis,
+        shard: &Shard,
+        at: TopicPartition,
+        end: Offset,
+    ) -> Result<bool, CompactionObstacle> {
+        self.next_poll = self.next_poll.min(now);
+        self.lanes.compaction.request(now, shard, &self.runs, (at, end))
+    }
+
+    /// Makes the next erasure pass treat all dead parts of this topic as deleted by a client.
+    pub fn note_deletion(&mut self, shard: &Shard, topic: TopicId) {
+        self.lanes.erasure.note_deletion(shard, topic);
     }
 
     /// Begins the jobs of an erasure pass, which covers all deletions so far. The last pass must have ended.

@@ -9,11 +9,13 @@
 //! Erasing in place breaks the checksums of groups, so a segment is swept only once no replay needs it. Nothing in the
 //! log says that a sweep has finished, so every segment is swept after a start. If it has lost nothing, that only reads
 //! its index.
+//!
+//! A directory that has got an archive evacuates all of its adopted segments, because a bucket cannot hold them.
 
 use super::budget::JobCost;
 use super::context::{Context, PlannedJob};
 use super::job::{Evacuation, IndexRepair, JobFailure, JobReport, RepairedPart, Sweep, Task};
-use super::limits::{Limits, RETRY_DELAY, ReplayBounds};
+use super::limits::{Limits, RETRY_DELAY, ReplayBounds, Storage};
 use super::survivors::Survivor;
 use super::waste::{HolePolicy, Waste};
 use crate::partitions::MergeRange;
@@ -68,9 +70,22 @@ pub(super) struct SweepLane {
     not_before: Millis,
     /// A segment that the erasure pass was waiting for could not be swept.
     has_failed: bool,
+    evacuates_all: bool,
 }
 
 impl SweepLane {
+    pub(super) fn new(shard: &Shard, storage: Storage) -> SweepLane {
+        let mut lane = SweepLane { evacuates_all: storage.has_bucket, ..SweepLane::default() };
+        for segment in shard.partitions().adopted_segments() {
+            if lane.evacuates_all {
+                lane.due.insert(segment);
+            } else {
+                lane.note_loss(segment..segment + 1);
+            }
+        }
+        lane
+    }
+
     pub(super) fn note_loss(&mut self, segments: Range<u64>) {
         let end = self.losses.entry(segments.start).or_default();
         *end = segments.end.max(*end);
@@ -161,7 +176,8 @@ impl SweepLane {
             Step::Repair => Task::RepairIndex(index_repair(context, segment)),
             Step::Evacuate if is_erasing => return None,
             Step::Evacuate => {
-                cost.bytes = self.wasteful.remove(&segment).map_or(0, |waste| waste.live_bytes);
+                let unswept_bytes = context.limits.storage.segment_bytes;
+                cost.bytes = self.wasteful.remove(&segment).map_or(unswept_bytes, |waste| waste.live_bytes);
                 Task::Evacuate(evacuation(context, segment))
             }
             Step::Sweep { may_evacuate } => {
@@ -196,11 +212,16 @@ impl SweepLane {
     /// A segment is swept before it is evacuated, to learn how much it wastes.
     fn step_for(&self, context: &Context<'_>, segment: u64) -> Step {
         match self.wasteful.get(&segment) {
+            _ if self.must_evacuate(segment) => Step::Evacuate,
             Some(waste) if waste.is_excessive() || context.conditions.is_scarce => {
                 if can_copy(context, *waste) { Step::Evacuate } else { Step::Sweep { may_evacuate: false } }
             }
             _ => Step::Sweep { may_evacuate: !self.immovable.contains(&segment) },
         }
+    }
+
+    fn must_evacuate(&self, segment: u64) -> bool {
+        self.evacuates_all && !self.immovable.contains(&segment)
     }
 
     /// An adoption pins its segment until all parts are installed. Before that, a new index would lack some of them.
@@ -227,7 +248,7 @@ impl SweepLane {
                 if self.awaited.remove(&segment) {
                     context.wake_at(context.now);
                 }
-            } else if segment >= self.bounds.first_segment {
+            } else if segment >= self.bounds.first_segment && !self.must_evacuate(segment) {
                 self.blocked_by_replay = Some(segment);
                 context.wake_at(context.now.after(POLL_INTERVAL));
             } else {
@@ -266,6 +287,8 @@ impl SweepLane {
                 self.damaged.insert(segment);
             }
             (Step::Evacuate, Ok(JobReport { installed: 1.., .. })) => {}
+            // Its parts have changed meanwhile.
+            (Step::Evacuate, Ok(_)) if self.evacuates_all => self.not_before = now.after(POLL_INTERVAL),
             (Step::Evacuate, Ok(_) | Err(JobFailure { damaged_at: Some(_) })) => {
                 _ = self.immovable.insert(segment)
             }

@@ -23,10 +23,18 @@ pub(crate) const MIB: u64 = 1 << 20;
 pub(crate) const MINUTE: i64 = 60_000;
 pub(crate) const HOUR: i64 = 60 * MINUTE;
 pub(crate) const DAY: i64 = 24 * HOUR;
-pub(crate) const DISK: Storage =
-    Storage { segment_bytes: 128 * MIB, has_bucket: false, holes_free_space: true };
-pub(crate) const BUCKET: Storage =
-    Storage { segment_bytes: 32 * MIB, has_bucket: true, holes_free_space: false };
+pub(crate) const DISK: Storage = Storage {
+    segment_bytes: 128 * MIB,
+    has_bucket: false,
+    archive_start: LogPosition(0),
+    holes_free_space: true,
+};
+pub(crate) const BUCKET: Storage = Storage {
+    segment_bytes: 32 * MIB,
+    has_bucket: true,
+    archive_start: LogPosition(0),
+    holes_free_space: false,
+};
 /// A job copies 200 MB/s, and has 16 requests of 30 ms in flight.
 const JOB_BYTES_PER_MS: u64 = 200_000;
 const REQUEST_MS: u64 = 2;

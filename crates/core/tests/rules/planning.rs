@@ -17,7 +17,12 @@ fn plan(world: &mut World) -> Vec<Compactable> {
     let mut planner = Planner::new(
         world.now,
         &world.shard,
-        Storage { segment_bytes: 1 << 20, has_bucket: false, holes_free_space: true },
+        Storage {
+            segment_bytes: 1 << 20,
+            has_bucket: false,
+            archive_start: LogPosition(0),
+            holes_free_space: true,
+        },
         LogPosition(0),
     );
     let end = LogPosition(0);

@@ -58,3 +58,43 @@ fn thousands_of_objects_share_few_writes_to_a_slow_bucket() {
     assert!(writes < 200, "{writes} writes");
     assert_eq!(world.out(&apply, ""), MATCHES);
 }
+
+#[test]
+fn no_start_undoes_a_revocation() {
+    const FILE: &str = "users: [{name: ann, password_file: ann}, {name: bob, password_file: bob}]\n\
+        acls: [{principal: User:ann, operations: [read, write], topics: [orders]}]\n";
+    let world = World::new();
+    for (name, text) in [("shop.yaml", FILE), ("ann", "leaked"), ("bob", "leaked")] {
+        fs::write(world.path(name), text).unwrap();
+    }
+    let flags = format!(
+        "{NODE} --apply shop.yaml --set listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0 \
+         --set sasl.enabled.mechanisms=SCRAM-SHA-512"
+    );
+    let leader = world.serve(&flags);
+    let ask = |line: &str, input| world.out(&format!("{line} -b {}", leader.address), input);
+    let logs_in = |password: &str| {
+        let login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.username=ann";
+        fs::write(world.path("login"), format!("{login}\nsasl.password={password}\n")).unwrap();
+        let address = leader.address_of("SASL_PLAINTEXT");
+        world.run(&format!("topic list --command-config login -b {address}"), "").status == Some(0)
+    };
+    assert!(logs_in("leaked") && ask("acl list", "").contains("WRITE"));
+    ask("user delete bob", "");
+    ask("user add ann", "rotated\n");
+    ask("acl remove --principal User:ann --operation write --topic orders", "");
+
+    // The file grows, and still has everything that was revoked.
+    fs::write(world.path("shop.yaml"), FILE.replace("[read, write]", "[read, write, describe]")).unwrap();
+    let log = world.serve(&flags).stop();
+    assert!(log.contains("user bob was deleted after an earlier start"), "{log}");
+    let acls = ask("acl list", "");
+    assert!(acls.contains("DESCRIBE") && !acls.contains("WRITE"), "{acls}");
+    assert!(logs_in("rotated") && !ask("user list", "").contains("bob"));
+
+    fs::write(world.path("ann"), "newer").unwrap();
+    world.serve(&flags).stop();
+    assert!(logs_in("newer") && !ask("acl list", "").contains("WRITE"));
+    ask("apply shop.yaml", "");
+    assert!(ask("user list", "").contains("bob") && ask("acl list", "").contains("WRITE"));
+}

@@ -144,6 +144,11 @@ impl Serving {
         self.process.address_after("registry at ")
     }
 
+    /// The address of a listener other than the first.
+    pub(crate) fn address_of(&self, listener: &str) -> String {
+        self.process.address_after(&format!("{listener} on "))
+    }
+
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap()
     }

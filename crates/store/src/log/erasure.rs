@@ -68,6 +68,26 @@ impl Log {
         is_busy && self.core.store.will_overwrite_remnants(self.segment_of(below))
     }
 
+    /// Adds a position that [`Log::freed_milestone`] returns once the storage that is waiting now has been freed, its
+    /// remnants overwritten, and its objects deleted. What the history keeps doesn't count.
+    pub fn add_milestone(&self, position: LogPosition) {
+        let mut state = self.core.lock();
+        if state.milestones.queued < Some(position.0) {
+            state.milestones.queued = Some(position.0);
+            drop(state);
+            self.core.free_later(vec![FreeTarget::Milestone(position.0)]);
+        }
+    }
+
+    /// The highest milestone that has been reached.
+    pub fn freed_milestone(&self) -> Option<LogPosition> {
+        let reached = match &self.core.remote {
+            Some(remote) => remote.epoch().deletions.reached_milestone(),
+            None => self.core.lock().milestones.freed_on_disk,
+        };
+        reached.map(LogPosition)
+    }
+
     /// Logs a message after the waiting storage has been freed and its remnants overwritten, which can take many
     /// seconds on a busy disk.
     pub fn report_when_freed(&self, message: &'static str) {

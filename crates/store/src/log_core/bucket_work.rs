@@ -48,7 +48,9 @@ impl LogCore {
         }
         if !self.options.threads {
             self.work_on_bundles();
+            self.work_on_backfill();
         }
+        let milestone = self.lock().milestones.freed_on_disk;
         // The failure of one task must not keep the others from running.
         let outcomes = [
             self.delete_released(epoch),
@@ -56,6 +58,10 @@ impl LogCore {
             self.expire_history(epoch).map(|()| false),
             epoch.sweep_data_objects().map(|()| false).map_err(WriteError::from),
         ];
+        // The listings and the sweep schedule deletions too.
+        if let (Some(milestone), [_, Ok(false), _, Ok(_)]) = (milestone, &outcomes) {
+            epoch.deletions.add_milestone(milestone);
+        }
         if let Some(Err(error)) = outcomes.iter().find(|outcome| outcome.is_err()) {
             tracing::warn!(%error, "background work on the bucket has failed");
         }

@@ -18,13 +18,17 @@ impl LogCore {
             FreeTarget::RunRange(run, range) => {
                 StorageUnit::RunRange { run: *run, start: range.start, end: range.end }
             }
-            FreeTarget::Remnants(_) | FreeTarget::OtherObjects(_) | FreeTarget::Report(_) => {
+            FreeTarget::Remnants(_)
+            | FreeTarget::OtherObjects(_)
+            | FreeTarget::Report(_)
+            | FreeTarget::Milestone(_) => {
                 return self.free(target);
             }
         };
-        // The history of an archived folder is in the bucket alone.
+        // The history of an archived folder is in the bucket alone, except for the time before the archive.
         if let StorageUnit::Segment(number) = unit
             && self.archive().is_some()
+            && !self.precedes_archive(number)
             && self.store.is_live(number)
         {
             self.shrink(self.store.free(number)?)?;
@@ -62,9 +66,10 @@ impl LogCore {
                     StorageUnit::Run(number) => FreeTarget::Run(number),
                     StorageUnit::RunRange { run, start, end } => FreeTarget::RunRange(run, start..end),
                 })?;
+                let was_file = |segment| self.remote.is_none() || self.precedes_archive(segment);
                 let mut history = self.history.lock();
                 history.note_freed(unit);
-                history.has_remnants |= matches!(unit, StorageUnit::Segment(_)) && self.remote.is_none();
+                history.has_remnants |= matches!(unit, StorageUnit::Segment(number) if was_file(number));
             }
             HistoryTask::EraseRemnants => {
                 self.history.lock().has_remnants = false;

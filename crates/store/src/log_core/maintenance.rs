@@ -118,7 +118,11 @@ impl LogCore {
         }
         let step = self.store.maintain(self)?;
         if matches!(step, MaintenanceStep::Idle { .. }) {
-            let reports = std::mem::take(&mut self.lock().reports);
+            let reports = {
+                let mut state = self.lock();
+                state.milestones.freed_on_disk = state.milestones.released;
+                std::mem::take(&mut state.reports)
+            };
             for message in reports {
                 tracing::info!("{message}");
             }
@@ -179,8 +183,8 @@ impl LogCore {
         };
         match target {
             FreeTarget::Segment(number) => match self.archive() {
-                Some(archive) => archive.epoch.free_segment(*number),
-                None => {
+                Some(archive) if !self.precedes_archive(*number) => archive.epoch.free_segment(*number),
+                _ => {
                     self.prepare_between_frees()?;
                     self.shrink(self.store.free(*number)?)?;
                 }
@@ -201,6 +205,7 @@ impl LogCore {
             }
             FreeTarget::Remnants(below) => self.shrink(self.store.erase_remnants(*below)?)?,
             FreeTarget::Report(message) => self.add_report(message),
+            FreeTarget::Milestone(number) => self.lock().milestones.released = Some(*number),
             FreeTarget::OtherObjects(needed) => {
                 self.history.lock().live_objects = Some(needed.clone());
                 self.sweep_objects();

@@ -45,6 +45,16 @@ impl OpenGroup {
     }
 }
 
+/// The highest [`FreeTarget::Milestone`] that has passed each stage.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Milestones {
+    pub(crate) queued: Option<u64>,
+    /// The store may still be overwriting remnants.
+    pub(crate) released: Option<u64>,
+    /// Only objects may remain.
+    pub(crate) freed_on_disk: Option<u64>,
+}
+
 /// Targets that are freed once the log is durable up to a position.
 #[derive(Debug)]
 pub(crate) struct PendingFree {
@@ -82,6 +92,7 @@ pub(crate) struct State {
     pub(crate) freeing: Vec<PendingFree>,
     /// Messages to log once the store has finished its background work, which includes overwriting remnants.
     pub(crate) reports: Vec<&'static str>,
+    pub(crate) milestones: Milestones,
     /// Positions of the snapshots that are kept, newest first.
     pub(crate) snapshots: Vec<u64>,
     /// Positions of damaged snapshots, to be removed when there is a new one.

@@ -68,6 +68,17 @@ impl LogReader {
         self.core.archive().map(|archive| self.core.durable().saturating_sub(archive.end()))
     }
 
+    /// About how many bytes from before the archive it still lacks. It is 0 only if the archive is complete, and none
+    /// without an archive.
+    pub fn backfill_bytes(&self) -> Option<u64> {
+        self.core.archive().map(|_| self.core.backfill_bytes())
+    }
+
+    /// The batches before this position must leave their segments, which the archive doesn't have.
+    pub fn archive_start(&self) -> LogPosition {
+        LogPosition(self.core.archive_start())
+    }
+
     /// The end of the bucket's copy of a directory or of a WAL. `None` if the log has no such copy.
     pub fn copy_end(&self) -> Option<LogPosition> {
         let archived = self.core.archive().map(|archive| archive.end());

@@ -2,20 +2,20 @@
 //! fences late requests of the previous process, and a broker on a folder that this one has replaced.
 
 use super::bucket_scan::BucketScan;
-use super::identity::read_or_make;
-use super::{OpenLog, ReplayItem, begin, list, recover, remove_temporary};
+use super::identity::{read_identity, read_or_make};
+use super::{OpenLog, ReplayItem, SealedArchive, added_archive, begin, list, recover, remove_temporary};
 use crate::error::OpenError;
 use crate::medium::Medium;
-use crate::names::{ARCHIVED, Listing, segment_name};
+use crate::names::{ARCHIVED, FLUSH_RESERVE, Listing, RESERVE, segment_name};
 use crate::options::{BucketOptions, Callbacks, Options};
 use crate::origin::Origin;
-use crate::remote::{BucketBlobs, BucketIdentity, Epoch, Usage};
+use crate::remote::{Backfill, BucketBlobs, BucketIdentity, Epoch, Usage};
 use crate::segments::SegmentFiles;
 use crate::snapshot::find_newest;
 use ottla_bucket::Client;
 use ottla_disk_format::Identity;
 use ottla_disk_format::slots::Event;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 pub(super) const DIVERGED: OpenError = OpenError::Refused(
@@ -30,34 +30,60 @@ pub(super) fn open(
     callbacks: Callbacks,
     replay: &mut dyn FnMut(ReplayItem),
 ) -> Result<OpenLog, OpenError> {
-    let found @ BucketIdentity { identity, .. } = bind(&*medium, &bucket.client, &options)?;
-    let mut scan = BucketScan::new(&bucket.client, found)?;
-    loop {
-        scan.replay_to_end(&mut |_| {})?;
-        scan.last_group
-            .map_or(Ok(()), |(position, checksum)| check_has_group(&*medium, identity, position, checksum))?;
-        scan.follower.claim(bucket.nonce.wrapping_add(scan.follower.slot().position));
-        if scan.next_event(&mut |_| {})? == Event::Leader {
-            break;
+    let client = &bucket.client;
+    let mut files = list_files(&*medium)?;
+    let mut earlier_replay = None;
+    if files.identity && !files.has_archive() {
+        if BucketIdentity::find(client)?.is_some() {
+            return Err(added_archive::IN_USE);
         }
+        earlier_replay = Some(added_archive::add(&medium, client, &options, replay)?);
+        files = list_files(&*medium)?;
     }
-    let epoch = Arc::new(Epoch::new(bucket, identity, scan.follower.slot()));
-    let blobs = BucketBlobs::load(&bucket.client, Some(Arc::clone(&epoch)))?;
-    let listing = list(&*medium, &blobs)?;
-    let snapshots = find_newest(&blobs, &identity, listing.snapshots.iter().copied())?;
-    let recovery =
-        recover(SegmentFiles::new(medium, identity, &listing), &listing, snapshots, options.threads, replay)?;
-    if recovery.scan.chain.end() < epoch.first.position {
+    // A copy that has just added an archive takes nothing from its original.
+    let owns_archive = earlier_replay.is_some() || Origin::of(&*medium, &files)?.owns_resources();
+    let binding = bind(&*medium, &files, client, &options, owns_archive)?;
+    let identity = binding.identity;
+    let archive = seal(&medium, &files, bucket, binding)?;
+    let listing = list(&*medium, &*archive.blobs)?;
+    let segments = SegmentFiles::new(medium, identity, &listing);
+    let recovery = match earlier_replay.zip(files.backfill) {
+        Some((earlier, mark)) => added_archive::resume(segments, mark, earlier)?,
+        None => {
+            let snapshots = find_newest(&*archive.blobs, &identity, listing.snapshots.iter().copied())?;
+            recover(segments, &listing, snapshots, options.threads, replay)?
+        }
+    };
+    if recovery.scan.chain.end() < archive.epoch.first.position {
         return Err(DIVERGED);
     }
-    begin(recovery, &listing, options, callbacks, Some((epoch, blobs, scan.follower.chain().clone())))
+    begin(recovery, &listing, options, callbacks, Some(archive))
+}
+
+fn list_files(medium: &dyn Medium) -> Result<Listing, OpenError> {
+    Ok(Listing::of(medium.list().map_err(OpenError::medium("the data directory", "listing"))?))
+}
+
+/// A folder and a bucket that belong together.
+#[derive(Clone, Copy)]
+struct Binding {
+    identity: Identity,
+    /// The bucket has its identity, which it gets only when it needs nothing from the folder.
+    is_complete: bool,
 }
 
 /// Checks that folder and bucket belong together, or makes them so if both are empty (C-33).
-fn bind(medium: &dyn Medium, client: &Client, options: &Options) -> Result<BucketIdentity, OpenError> {
-    let failed = |doing| OpenError::medium("the data directory", doing);
-    let files = Listing::of(medium.list().map_err(failed("listing"))?);
-    let found = BucketIdentity::read(client)?;
+fn bind(
+    medium: &dyn Medium,
+    files: &Listing,
+    client: &Client,
+    options: &Options,
+    owns_archive: bool,
+) -> Result<Binding, OpenError> {
+    let is_backfilling = files.backfill.is_some()
+        && BucketIdentity::find(client)?.is_none()
+        && added_archive::has_reserved(client, read_identity(medium, 0)?)?;
+    let found = if is_backfilling { None } else { BucketIdentity::read(client)? };
     let refusal = match found.map(|found| found.usage) {
         Some(Usage::Log) => {
             Some("the bucket holds a complete log, not an archive: omit --archive and --data")
@@ -66,31 +92,74 @@ fn bind(medium: &dyn Medium, client: &Client, options: &Options) -> Result<Bucke
             "the bucket is the archive of a different directory: if that directory is lost, restore into \
              this one with `ottla restore --resume`",
         ),
-        _ if files.identity && !files.is_archived => Some(
-            "this directory was created without an archive, and one cannot be added: choose an empty directory",
-        ),
-        None if !files.is_empty() => {
+        None if !files.is_empty() && !is_backfilling => {
             Some("this directory has an archive, but this bucket is empty: check --bucket")
         }
         _ => None,
     };
     refusal.map_or(Ok(()), |why| Err(OpenError::Refused(why)))?;
     // Sealing the archive would stop the original's broker.
-    if !Origin::of(medium, &files)?.owns_resources() {
+    if !owns_archive {
         return Err(OpenError::UndeclaredCopy { folder: medium.path() });
     }
-    remove_temporary(medium, &files)?;
+    remove_temporary(medium, files)?;
+    let failed = |doing| OpenError::medium("the data directory", doing);
     if !files.is_archived {
-        medium.create(ARCHIVED).and_then(|_| medium.sync_names()).map_err(failed("marking"))?;
+        mark_as_archived(medium).map_err(failed("marking"))?;
     }
-    let own = BucketIdentity { identity: read_or_make(medium, options, &files)?, usage: Usage::Archive };
+    let identity = read_or_make(medium, options, files)?;
     medium.sync_names().map_err(failed("syncing"))?;
-    match found.map_or_else(|| own.create(client), Ok)? {
-        found if found == own => Ok(own),
-        _ => Err(OpenError::Refused(
+    let own = BucketIdentity { identity, usage: Usage::Archive };
+    if !is_backfilling && found.map_or_else(|| own.create(client), Ok)? != own {
+        return Err(OpenError::Refused(
             "the bucket is the archive of a different directory: check --bucket and --data",
-        )),
+        ));
     }
+    Ok(Binding { identity, is_complete: !is_backfilling })
+}
+
+fn mark_as_archived(medium: &dyn Medium) -> io::Result<()> {
+    // Snapshots and runs no longer need space here.
+    for reserve in [RESERVE, FLUSH_RESERVE] {
+        match medium.remove(reserve) {
+            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+    }
+    medium.create(ARCHIVED)?;
+    medium.sync_names()
+}
+
+/// Reads the archive to its end, and begins an epoch there.
+fn seal(
+    medium: &Arc<dyn Medium>,
+    files: &Listing,
+    bucket: &BucketOptions,
+    Binding { identity, is_complete }: Binding,
+) -> Result<SealedArchive, OpenError> {
+    let mut scan = BucketScan::new(&bucket.client, BucketIdentity { identity, usage: Usage::Archive })?;
+    if let Some(mark) = files.backfill {
+        scan.begin_no_earlier_than(added_archive::first_slot(mark, identity));
+    }
+    loop {
+        scan.replay_to_end(&mut |_| {})?;
+        scan.last_group.map_or(Ok(()), |(position, checksum)| {
+            check_has_group(&**medium, identity, position, checksum)
+        })?;
+        scan.follower.claim(bucket.nonce.wrapping_add(scan.follower.slot().position));
+        if scan.next_event(&mut |_| {})? == Event::Leader {
+            break;
+        }
+    }
+    let epoch = Arc::new(Epoch::new(bucket, identity, scan.follower.slot()));
+    let chain = scan.follower.chain().clone();
+    let blobs = BucketBlobs::load(&bucket.client, Some(Arc::clone(&epoch)))?;
+    let Some(mark) = files.backfill else {
+        return Ok(SealedArchive { epoch, chain, blobs: Arc::new(blobs), backfill: None });
+    };
+    let opened = Backfill::open(mark, medium, blobs, is_complete);
+    let backfill = Arc::new(opened.map_err(OpenError::medium("the data directory", "listing"))?);
+    Ok(SealedArchive { epoch, chain, blobs: backfill.clone(), backfill: Some(backfill) })
 }
 
 /// A group begins with its checksum, which covers the checksum of the group before it.

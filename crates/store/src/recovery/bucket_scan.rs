@@ -13,7 +13,7 @@ use ottla_disk_format::slots::{
     Event, Excerpt, Fence, Follower, LOG_FOLDER, MAX_IN_FLIGHT, Request, Response, Slot, SlotError,
     SlotObject,
 };
-use ottla_disk_format::{GROUP_HEADER, Identity, peek_group};
+use ottla_disk_format::{BLOCK, GROUP_HEADER, Identity, peek_group};
 
 /// How far back the first search for the object before a snapshot goes. One listing page covers this much log.
 const NEAR_SNAPSHOT_BYTES: u64 = 1 << 20;
@@ -95,6 +95,13 @@ impl BucketScan {
             last_group: None,
             reader: SlotReader::new(client, damaged, listed),
         })
+    }
+
+    /// Without a snapshot, the scan begins at this slot instead of the very first one.
+    pub(super) fn begin_no_earlier_than(&mut self, slot: Slot) {
+        if self.snapshot.is_none() {
+            self.follower = Follower::new(self.found.identity, Some(SlotObject { slot, size: BLOCK }));
+        }
     }
 
     /// Sends requests until the follower has an event.

@@ -47,7 +47,7 @@ impl StoppedLog {
     ) -> Result<StoppedLog, OpenError> {
         let identity = read_identity(&*medium, 0)?;
         let names = medium.list().map_err(OpenError::medium("the data directory", "listing"))?;
-        let blobs: Arc<dyn BlobStore> = match (Listing::of(names).is_archived, archive) {
+        let blobs: Arc<dyn BlobStore> = match (Listing::of(names).has_archive(), archive) {
             (false, None) => Arc::new(FileBlobs::new(Arc::clone(&medium))),
             (true, Some(client)) => Arc::new(BucketBlobs::load(client, None)?),
             (true, None) => {

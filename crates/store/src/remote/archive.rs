@@ -1,6 +1,7 @@
 //! Copies the durable groups of a disk to slots, many in one object. The bucket then holds a log like any other, which
 //! is a little shorter than the one on the disk.
 
+use super::backfill::Backfill;
 use super::epoch::{Epoch, WriteError};
 use crate::group_store::GroupStore;
 use crate::medium::ReadMode;
@@ -18,6 +19,8 @@ const MAX_OBJECT_BYTES: u64 = 4 << 20;
 
 pub(crate) struct Archive {
     pub(crate) epoch: Arc<Epoch>,
+    /// None unless the directory has files from before the archive.
+    pub(crate) backfill: Option<Arc<Backfill>>,
     disk: Arc<dyn GroupStore>,
     cursor: Mutex<Cursor>,
     end: AtomicU64,
@@ -33,9 +36,14 @@ struct Cursor {
 
 impl Archive {
     /// `chain` ends with the last group in the bucket.
-    pub(crate) fn new(epoch: Arc<Epoch>, chain: Chain, disk: Arc<dyn GroupStore>) -> Archive {
+    pub(crate) fn new(
+        epoch: Arc<Epoch>,
+        chain: Chain,
+        disk: Arc<dyn GroupStore>,
+        backfill: Option<Arc<Backfill>>,
+    ) -> Archive {
         let cursor = Cursor { chain, next_slot: epoch.first.position, pending: Vec::new() };
-        Archive { end: epoch.first.position.into(), epoch, disk, cursor: Mutex::new(cursor) }
+        Archive { end: epoch.first.position.into(), epoch, backfill, disk, cursor: Mutex::new(cursor) }
     }
 
     /// Everything before this position is in the bucket.

@@ -24,6 +24,10 @@ struct Queues {
     retries: VecDeque<(Duration, String)>,
     /// The keys of `retries`. Each sweep finds a data object again, and it must not be queued twice.
     failed: BTreeSet<String>,
+    /// The number of keys that have left `scheduled`.
+    attempted: u64,
+    /// Each milestone with the value that `attempted` has when it is reached, in order.
+    milestones: VecDeque<(u64, u64)>,
 }
 
 impl Deletions {
@@ -35,6 +39,23 @@ impl Deletions {
     pub(crate) fn schedule(&self, keys: impl IntoIterator<Item = String>) {
         let due = self.client.clock.now() + self.delay;
         self.queues.lock().scheduled.extend(keys.into_iter().map(|key| (due, key)));
+    }
+
+    /// Adds a number that counts as reached once everything that is scheduled now has been deleted.
+    pub(crate) fn add_milestone(&self, milestone: u64) {
+        let mut queues = self.queues.lock();
+        if queues.milestones.back().is_none_or(|(last, _)| *last < milestone) {
+            let attempts = queues.attempted + queues.scheduled.len() as u64;
+            queues.milestones.push_back((milestone, attempts));
+        }
+    }
+
+    /// The highest milestone that has been reached. None while the bucket refuses to delete an object.
+    pub(crate) fn reached_milestone(&self) -> Option<u64> {
+        let mut queues = self.queues.lock();
+        let reached = queues.milestones.partition_point(|(_, attempts)| *attempts <= queues.attempted);
+        queues.milestones.drain(..reached.checked_sub(1)?);
+        queues.failed.is_empty().then(|| queues.milestones[0].0)
     }
 
     /// The number of objects whose last deletion has failed.
@@ -68,6 +89,7 @@ impl Deletions {
             keys.iter().for_each(|key| _ = queues.failed.remove(key));
         } else {
             queues.scheduled.drain(..keys.len());
+            queues.attempted += keys.len() as u64;
         }
         if let Some(undeleted) = undeleted {
             self.set_aside(&mut queues, undeleted);

@@ -12,6 +12,8 @@ use std::io;
 const SECRET: &str = "secret";
 /// The number of slots that an import writes. The first node adds more.
 pub(crate) const IMPORT_SLOTS: usize = 3;
+/// The nonce of the seal with which an existing directory reserves a bucket for its archive.
+pub(crate) const BACKFILL_NONCE: u64 = u64::MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Usage {
@@ -47,16 +49,20 @@ impl BucketOptions {
 impl BucketIdentity {
     /// None if the prefix has no log.
     pub(crate) fn read(client: &Client) -> Result<Option<BucketIdentity>, OpenError> {
-        let get = || client.retry(|bucket| bucket.get(IDENTITY, None));
-        let bytes = match get()? {
-            Some(bytes) => bytes,
-            None if client.list(LOG_FOLDER, "")?.is_empty() => return Ok(None),
+        match BucketIdentity::find(client)? {
+            None if client.list(LOG_FOLDER, "")?.is_empty() => Ok(None),
             // Another node may have started meanwhile.
-            None => match get()? {
-                Some(bytes) => bytes,
-                None => return Err(OpenError::Refused(why_missing(client)?)),
+            None => match BucketIdentity::find(client)? {
+                None => Err(OpenError::Refused(why_missing(client)?)),
+                found => Ok(found),
             },
-        };
+            found => Ok(found),
+        }
+    }
+
+    /// As [`BucketIdentity::read`], but a log without an identity is not an error.
+    pub(crate) fn find(client: &Client) -> Result<Option<BucketIdentity>, OpenError> {
+        let Some(bytes) = client.retry(|bucket| bucket.get(IDENTITY, None))? else { return Ok(None) };
         let decoded = match &bytes[..] {
             [identity @ .., 0] => Identity::decode(identity).map(|identity| (identity, Usage::Log)),
             [identity @ .., 1] => Identity::decode(identity).map(|identity| (identity, Usage::Archive)),
@@ -83,10 +89,15 @@ impl BucketIdentity {
     }
 }
 
-/// Why a log has no identity. Epoch 0 has no leader, so only an import ends it with a resignation.
+/// Why a log has no identity. Epoch 0 has no leader, so only an import or a backfill ends it with a resignation.
 fn why_missing(client: &Client) -> io::Result<&'static str> {
     let first = client.retry(|bucket| bucket.get(&Slot::default().key(), None))?;
     let seal = first.and_then(|bytes| Seal::decode_of_any_log(&bytes, Slot::default()));
+    if seal.is_some_and(|seal| seal.is_resignation && seal.nonce == BACKFILL_NONCE) {
+        return Ok(
+            "this archive is not complete: its broker has not finished uploading the older data of its directory",
+        );
+    }
     if seal.is_some_and(|seal| seal.is_resignation) && client.list(LOG_FOLDER, "")?.len() <= IMPORT_SLOTS {
         return Ok(
             "the import into this bucket has not finished: wait for `ottla import folder`, or run it again",

@@ -232,7 +232,7 @@ fn c_33_folders_and_buckets_that_do_not_belong_together_are_refused() {
     assert_refused(whole(&archive), "add --archive");
     assert_refused(archived(&new, &log), "omit --archive");
     assert_refused(archived(&new, &archive), "restore --resume");
-    assert_refused(archived(&plain, &empty), "without an archive");
+    assert_refused(archived(&plain, &archive), "choose an empty prefix");
     assert_refused(archived(&folder, &empty), "this bucket is empty");
     assert_refused(archived(&folder, &other), "a different directory");
     assert_refused(Arc::new(folder), "is in a bucket");

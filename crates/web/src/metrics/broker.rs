@@ -29,6 +29,8 @@ pub(super) fn process(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Resul
     encoder.gauges("kafka_broker_info", "The advertised address and id of a broker", [(labels, 1_u32)])?;
     let is_leader = u32::from(!app.broker.is_replica());
     encoder.gauge("ottla_is_leader", "1 if this node writes the log, 0 on a replica", is_leader)?;
+    let spares = app.broker.health().spares().len() as u32;
+    encoder.gauge("ottla_spares", "Spares of the cluster that are ready to take over", spares)?;
     encoder.gauge("kafka_brokers", "Brokers in the cluster", app.broker.nodes().len().max(1) as u32)
 }
 
@@ -225,6 +227,11 @@ pub(super) fn log(app: &App, encoder: &mut MetricsEncoder<'_>) -> fmt::Result {
         "ottla_archive_lag_bytes",
         "Acknowledged log bytes that are not yet in the archive",
         lag,
+    )?;
+    encoder.gauges(
+        "ottla_archive_backfill_bytes",
+        "About how much data from before the archive was added is not in it yet; 0 once it is complete",
+        reader.backfill_bytes().map(|bytes| (Labels::new(), bytes)),
     )?;
     let lag = reader.wal_lag().map(|bytes| (Labels::new(), bytes));
     encoder.gauges("ottla_wal_bucket_lag_bytes", "Acknowledged log bytes that exist only in the WAL", lag)?;

@@ -20,6 +20,8 @@ pub(crate) struct ConnectionsPage {
     #[serde(skip)]
     filter: String,
     node_id: i32,
+    /// The other live nodes of the cluster, whose connections are not included.
+    other_nodes: Vec<i32>,
     /// The number of connections that the filter selects.
     total: usize,
     by_principal: Vec<CountRow>,
@@ -77,10 +79,13 @@ pub(crate) async fn connections(request: PageRequest) -> Result<ConnectionsPage,
     let by_host = most_frequent(rows.iter().map(|row| row.address.ip()));
     let wants_all = request.query_param("count") == Some("all");
     let (connections, left_out) = if wants_all { (rows, 0) } else { super::truncate(rows) };
+    let node_id = request.app.broker.node_id();
+    let nodes = request.app.broker.nodes().into_iter().map(|node| node.id);
     Ok(ConnectionsPage {
         layout: request.layout("Connections", "Connections"),
         filter,
-        node_id: request.app.broker.node_id(),
+        node_id,
+        other_nodes: nodes.filter(|id| *id != node_id).collect(),
         total,
         by_principal,
         by_host,

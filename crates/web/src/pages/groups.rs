@@ -114,7 +114,7 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
     Ok(GroupPage {
         diagnosis: PageFindings::of(&diagnosis, |finding| finding.group.as_ref() == Some(&id)),
         layout: request.layout(format!("Group {id}"), "Groups"),
-        charts: chart::draw(&request.app.history, Subject::Group(&id), charts, request.chart_minutes()),
+        charts: request.app.charts(Subject::Group(&id), charts, request.chart_minutes()),
         id,
         uncommitted,
         held_back,

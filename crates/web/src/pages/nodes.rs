@@ -26,6 +26,13 @@ pub(crate) struct NodesPage {
     /// The highest level that this node supports; none without a cluster.
     highest_level: Option<i16>,
     nodes: Vec<NodeLine>,
+    spares: Vec<SpareLine>,
+}
+
+#[derive(Serialize)]
+struct SpareLine {
+    zone: Option<String>,
+    internal: String,
 }
 
 #[derive(Serialize)]
@@ -86,5 +93,12 @@ pub(crate) async fn nodes(request: PageRequest) -> Result<NodesPage, HttpError> 
         level: finalized.map(|feature| feature.max_version_level),
         highest_level: supported.map(|feature| feature.max_version),
         nodes,
+        spares: Vec::from_iter(
+            broker
+                .health()
+                .spares()
+                .into_iter()
+                .map(|one| SpareLine { zone: one.zone, internal: one.internal }),
+        ),
     })
 }

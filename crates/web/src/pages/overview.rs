@@ -56,6 +56,8 @@ struct ClusterFacts {
     log_end: u64,
     log_durable: u64,
     disk_free_bytes: Option<u64>,
+    /// None without an archive, and 0 once it is complete.
+    archive_backfill_bytes: Option<u64>,
     connections: u64,
     requests: u64,
 }
@@ -146,7 +148,7 @@ impl Overview {
         let broker = &app.broker;
         let metrics = broker.metrics();
         let charts = [chart::RECORDS, chart::BYTES, chart::LATENCY, chart::LAG];
-        self.charts = chart::draw(&app.history, Subject::Broker, &charts, self.layout.chart_minutes);
+        self.charts = app.charts(Subject::Broker, &charts, self.layout.chart_minutes);
         self.nodes = broker.nodes().into_iter().map(NodeRow::of).collect();
         self.apis = metrics.apis().filter_map(ApiRow::of).collect();
         self.apis.sort_by_key(|api| Reverse(api.requests));
@@ -156,6 +158,7 @@ impl Overview {
             log_end: broker.reader().end().0,
             log_durable: broker.reader().durable().0,
             disk_free_bytes: app.disk_free(),
+            archive_backfill_bytes: broker.reader().backfill_bytes(),
             connections: metrics.accepted.get().saturating_sub(metrics.closed.get()),
             requests: metrics.apis().map(|(_, api)| api.latency().count()).sum(),
         });

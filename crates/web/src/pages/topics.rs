@@ -119,7 +119,7 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
         subjects_left_out,
         consumers,
         consumers_left_out,
-        charts: chart::draw(&request.app.history, Subject::Topic(&name), charts, request.chart_minutes()),
+        charts: request.app.charts(Subject::Topic(&name), charts, request.chart_minutes()),
         layout: request.layout(format!("Topic {name}"), "Topics"),
         name,
         id: topic.id,

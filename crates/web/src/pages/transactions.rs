@@ -42,7 +42,7 @@ pub(crate) async fn transactions(request: PageRequest) -> Result<TransactionsPag
     let min_age_seconds = request.number::<u32>("min_age_seconds")?;
     rows.retain(|row| row.age_ms >= min_age_seconds.map(|seconds| i64::from(seconds) * 1000));
     let charts: &[_] = if user.sees_cluster() { &[chart::TRANSACTIONS] } else { &[] };
-    let charts = chart::draw(&request.app.history, Subject::Broker, charts, request.chart_minutes());
+    let charts = request.app.charts(Subject::Broker, charts, request.chart_minutes());
     let (transactions, left_out) = super::truncate(rows);
     let (held, held_left_out) = super::truncate(blocked);
     let layout = request.layout("Transactions", "Transactions");

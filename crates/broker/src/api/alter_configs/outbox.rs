@@ -48,7 +48,7 @@ pub(super) async fn act(
                 "outbox action requested",
                 format_args!("{}: {action:?}", truncate(&name)),
             );
-            ctx.await_relays().await;
+            ctx.await_relays().await.map_err(|gone| invalid_request(gone.to_string()))?;
             ctx.relays.act(&name, action).await
         }
         _ => Err(ONLY_ACTIONS.to_owned()),

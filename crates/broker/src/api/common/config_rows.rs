@@ -9,6 +9,7 @@ use ottla_core::config::{
     group_keys, kafka_key,
 };
 use ottla_types::acl::Operation;
+use ottla_types::spare::SPARES;
 use ottla_wire::{ErrorCode, Text};
 use std::collections::BTreeMap;
 
@@ -55,12 +56,12 @@ pub(crate) fn denied(
         BROKER | BROKER_LOGGER | CLIENT_METRICS => {
             (Resource::Cluster, ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
         }
-        OUTBOX => {
+        OUTBOX | SPARES => {
             let operation =
                 if operation == Operation::DescribeConfigs { Operation::Describe } else { Operation::Alter };
             return denied(rights, operation, BROKER, name);
         }
-        // The API refuses the type.
+        // The API refuses the type, or checks the topics of an erasure itself.
         _ => return None,
     };
     (!rights.allows(operation, resource)).then_some(code)

@@ -22,7 +22,7 @@ pub(super) async fn answer(ctx: &Context, name: &Text) -> Result<DescribeConfigs
         resource_name: name.clone(),
         ..Default::default()
     };
-    ctx.await_relays().await;
+    ctx.await_relays().await?;
     let rows = if name.is_empty() {
         Ok(ctx.own_outboxes().iter().map(|status| row(&status.name, status)).collect())
     } else {

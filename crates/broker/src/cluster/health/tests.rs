@@ -32,7 +32,7 @@ impl Node {
         let start = self.now;
         for _ in 0..4 * seconds {
             events.iter().for_each(|event| self.see(event.clone()));
-            let NodeStatus { state, fault } = self.verdict().status;
+            let NodeStatus { state, fault, .. } = self.verdict().status;
             if state == NodeState::Yielding {
                 return Some(((self.now - start).as_secs_f32(), fault.unwrap().kind));
             }

@@ -224,7 +224,7 @@ fn head(sources: impl Iterator<Item = Source>) -> Option<Source> {
 fn is_remote(log: &LogReader, source: &Source) -> bool {
     match source {
         Source::Batch(batch) => log.is_remote(batch),
-        Source::Part { .. } => true,
+        Source::Part { part, .. } => part.adopted().is_none(),
     }
 }
 

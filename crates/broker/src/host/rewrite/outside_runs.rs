@@ -13,7 +13,8 @@ use std::ops::Range;
 
 /// Refuses a folder that lacks a segment with readable batches, or that refers to data objects.
 pub(super) fn check_batches_exist(shard: &Shard, log: &Log) -> Result<(), OpenError> {
-    if log.reader().has_bucket() {
+    let reader = log.reader();
+    if reader.has_bucket() && reader.archive_lag().is_none() {
         return Ok(());
     }
     if shard.partitions().object_bytes() > 0 {

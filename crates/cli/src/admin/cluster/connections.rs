@@ -5,6 +5,7 @@ use crate::connection::Connect;
 use crate::connection::console::{Console, default_address};
 use crate::failure::Failure;
 use crate::output::out::Out;
+use crate::output::terminal::say;
 use clap::Args;
 use serde_json::Value;
 
@@ -32,6 +33,14 @@ impl Connections {
         let Some(Value::Array(mut rows)) = page.get_mut("connections").map(Value::take) else {
             return Err(Failure::new(format!("{address} did not return a list of connections")));
         };
+        if let Some(others) = page["other_nodes"].as_array().filter(|others| !others.is_empty()) {
+            let others = Vec::from_iter(others.iter().map(Value::to_string)).join(", ");
+            say(format!(
+                "these are only the connections of node {}; ask the other nodes ({others}) with --http, each at its \
+                 own address",
+                page["node_id"]
+            ));
+        }
         for row in rows.iter_mut().filter_map(Value::as_object_mut) {
             let age_ms = row.remove("age_ms").and_then(|age| age.as_i64());
             row.insert("age_seconds".to_owned(), age_ms.map(|millis| millis / 1000).into());

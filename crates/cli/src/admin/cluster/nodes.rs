@@ -4,10 +4,13 @@ use super::{LEVEL_FEATURE, features_request};
 use crate::failure::{Failure, refused};
 use crate::output::out::Out;
 use crate::output::terminal::say;
+use ottla_admin::configs::{self, ConfigResourceType};
 use ottla_client::{Client, ClientError, Node};
+use ottla_types::spare::Spare;
+use ottla_wire::ErrorCode;
 use ottla_wire::messages::DescribeClusterRequest;
 use ottla_wire::messages::describe_cluster_response::DescribeClusterBroker;
-use serde_json::json;
+use serde_json::{Value, json};
 
 pub(super) async fn list(client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
     let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
@@ -54,7 +57,34 @@ pub(super) async fn list(client: &Client, json: bool, out: &mut Out) -> Result<(
             "highest_level": highest_level,
         }));
     }
+    if has_leader {
+        objects.extend(spares(client).await?.into_iter().map(spare_row));
+    }
     Ok(out.objects(json, &["node", "role", "state", "host", "port", "zone", "highest_level"], &objects)?)
+}
+
+/// A leader of an earlier version knows no spares.
+async fn spares(client: &Client) -> Result<Vec<Spare>, Failure> {
+    let request = configs::describe(ConfigResourceType::Spares, "");
+    let result = client.call(Node::Any, request).await?.results.pop().unwrap_or_default();
+    if ErrorCode(result.error_code) == ErrorCode::CLUSTER_AUTHORIZATION_FAILED {
+        say("spares are not listed, because that requires DESCRIBE on the cluster");
+    }
+    Ok(result.configs.iter().filter_map(|row| Spare::parse(&row.name, row.value.as_deref()?)).collect())
+}
+
+/// A spare has no id, and no address for clients, so its row shows the internal one.
+fn spare_row(Spare { internal, highest_level, zone }: Spare) -> Value {
+    let (host, port) = internal.rsplit_once(':').unwrap_or((&internal, ""));
+    json!({
+        "node": null,
+        "role": "spare",
+        "state": "ready",
+        "host": host,
+        "port": port.parse::<u16>().ok(),
+        "zone": zone,
+        "highest_level": highest_level,
+    })
 }
 
 async fn highest_level(client: Client, id: i32) -> Result<Option<i16>, ClientError> {

@@ -5,6 +5,10 @@ use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(super) struct Metrics {
+    /// They come from a replica, which does not count produced bytes.
+    pub(super) is_replica: bool,
+    /// They come from one of several nodes, each of which counts its own requests and fetched bytes.
+    pub(super) has_other_nodes: bool,
     pub(super) produced_bytes: BTreeMap<String, f64>,
     pub(super) fetched_bytes: BTreeMap<String, f64>,
     pub(super) apis: BTreeMap<String, ApiCounters>,
@@ -23,6 +27,8 @@ impl Metrics {
     pub(super) fn parse(text: &str) -> Metrics {
         let mut metrics = Metrics::default();
         for line in text.lines() {
+            metrics.is_replica |= line == "ottla_is_leader 0";
+            metrics.has_other_nodes |= line.strip_prefix("kafka_brokers ").is_some_and(|count| count != "1");
             metrics.add(line);
         }
         metrics

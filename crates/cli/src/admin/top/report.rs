@@ -45,8 +45,10 @@ impl Report {
         let panel =
             |title, columns: &'static [&'static str], rows| Panel { title, columns, rows, problem: None };
         let topics = interval.topics();
+        let is_partial = after.metrics.as_ref().is_ok_and(|metrics| metrics.has_other_nodes);
+        let topics_title = if is_partial { "Topics (KiB out of one node only)" } else { "Topics" };
         let requests = panel(
-            "Slowest requests",
+            if is_partial { "Slowest requests of one node" } else { "Slowest requests" },
             &["api", "calls_per_s", "errors", "mean_ms", "p99_ms", "waits"],
             interval.requests(),
         );
@@ -56,7 +58,7 @@ impl Report {
                 .filter_map(|row| row["records_per_s"].as_u64())
                 .fold(0, u64::saturating_add),
             panels: [
-                panel("Topics", &["topic", "records_per_s", "kib_in_per_s", "kib_out_per_s"], topics),
+                panel(topics_title, &["topic", "records_per_s", "kib_in_per_s", "kib_out_per_s"], topics),
                 panel("Groups", &["group", "state", "members", "lag", "lag_per_s"], interval.groups()),
                 panel(
                     "Open transactions",
@@ -113,6 +115,7 @@ impl Interval<'_> {
 
     /// The busiest first. A counter that fell, after a restart or a deletion, gives no rate.
     fn topics(&self) -> Vec<Value> {
+        let is_replica = self.metrics().is_some_and(|(before, after)| before.is_replica || after.is_replica);
         let growth = |change: f64| self.rate(change).filter(|_| change >= 0.0);
         let row = |(name, end): (&String, &i64)| {
             let kib = |counters: fn(&Metrics) -> &BTreeMap<String, f64>| {
@@ -123,7 +126,7 @@ impl Interval<'_> {
             json!({
                 "topic": name,
                 "records_per_s": self.before.ends.get(name).and_then(|before| growth((end - before) as f64)),
-                "kib_in_per_s": kib(|metrics| &metrics.produced_bytes),
+                "kib_in_per_s": kib(|metrics| &metrics.produced_bytes).filter(|_| !is_replica),
                 "kib_out_per_s": kib(|metrics| &metrics.fetched_bytes),
             })
         };

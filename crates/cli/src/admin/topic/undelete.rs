@@ -1,15 +1,14 @@
 //! `ottla topic undelete`: lists the deleted topics that a broker keeps, and brings one back.
 
 use super::{BROKER_DEFAULT, create, quoted};
+use crate::arguments::deleted_topics::{Candidate, candidates};
 use crate::arguments::position::time_text;
 use crate::failure::Failure;
 use crate::output::out::Out;
 use clap::Args;
-use ottla_client::{Client, Node};
-use ottla_types::undelete::{DELETED_TOPICS, DeletedTopic, UNDELETE_KEY};
-use ottla_wire::messages::DescribeConfigsRequest;
+use ottla_client::Client;
+use ottla_types::undelete::UNDELETE_KEY;
 use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use ottla_wire::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_wire::{ErrorCode, Uuid};
 use serde_json::json;
 
@@ -32,11 +31,6 @@ pub(super) struct Undelete {
     list: bool,
 }
 
-struct Candidate {
-    id: Uuid,
-    topic: DeletedTopic,
-}
-
 impl Undelete {
     pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let mut candidates = candidates(client).await?;
@@ -53,28 +47,6 @@ impl Undelete {
         let renamed = if name == old_name { String::new() } else { format!(" as {name}") };
         Ok(out.line(format!("topic {old_name} undeleted{renamed}"))?)
     }
-}
-
-/// The deleted topics, the oldest deletion first. Any broker that could not undelete them fails here.
-async fn candidates(client: &Client) -> Result<Vec<Candidate>, Failure> {
-    let unsupported = || {
-        Failure::new("this broker cannot undelete topics")
-            .remedy("Undeleting requires an Ottla broker with ottla.history.ms set.")
-    };
-    let resources = vec![DescribeConfigsResource { resource_type: DELETED_TOPICS, ..Default::default() }];
-    let response = client.call(Node::Any, DescribeConfigsRequest { resources, ..Default::default() }).await?;
-    let result = response.results.first().ok_or_else(unsupported)?;
-    match (ErrorCode(result.error_code), &result.error_message) {
-        (ErrorCode::NONE, _) => {}
-        (ErrorCode::POLICY_VIOLATION, Some(why)) => return Err(Failure::new(why)),
-        _ => return Err(unsupported()),
-    }
-    let rows = result.configs.iter().map(|row| {
-        Some(Candidate { id: row.name.parse().ok()?, topic: DeletedTopic::parse(row.value.as_deref()?)? })
-    });
-    let mut candidates = rows.collect::<Option<Vec<_>>>().ok_or_else(unsupported)?;
-    candidates.sort_by_key(|one| one.topic.deleted);
-    Ok(candidates)
 }
 
 fn list(candidates: &[Candidate], json: bool, out: &mut Out) -> Result<(), Failure> {
