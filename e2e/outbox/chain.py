@@ -9,12 +9,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from postgres import PASSWORD
-from processes import ROOT, wait_until
+from processes import PATIENCE, ROOT, wait_until
 from world import TOPIC, World
 
 ORDER = """
     WITH placed AS (INSERT INTO orders DEFAULT VALUES RETURNING id)
     INSERT INTO outbox (aggregatetype, aggregateid, payload) SELECT 'order', id % 7, to_jsonb(id) FROM placed"""
+TABLES = "CREATE TABLE orders (id serial PRIMARY KEY); CREATE TABLE applied (value int); CREATE INDEX ON applied (value)"
 MISSING = "SELECT count(*) FROM orders WHERE NOT EXISTS (SELECT FROM applied WHERE value = id)"
 DOUBLED = "SELECT count(*) - count(DISTINCT value) FROM applied"
 
@@ -31,6 +32,9 @@ def supervise(world, name, is_done):
     while not is_done.wait(0.1):
         if process is None or process.poll() is not None:
             process = world.spawn(name, command, env={"PGPASSWORD": PASSWORD})
+    if process:
+        process.terminate()
+        process.wait(PATIENCE)
 
 
 def await_invoice(world):
@@ -47,7 +51,7 @@ def main():
     with World("chain") as world, ThreadPoolExecutor() as pool:
         world.use_archive()
         world.begin()
-        world.db.sql("CREATE TABLE orders (id serial PRIMARY KEY); CREATE TABLE applied (value int); CREATE INDEX ON applied (value)")
+        world.db.sql(TABLES)
         for topic in [TOPIC, "invoices"]:
             world.ottla("topic", "create", topic, "--partitions=3")
         try:
@@ -73,4 +77,5 @@ def main():
     sys.exit(bool(missing or doubled))
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -22,7 +22,9 @@ def batches(consumer, topic):
 
 
 def billing(consumer, bootstrap, _):
-    producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "billing", "reconnect.backoff.max.ms": 500})
+    # docs/guide/clients.md explains the recovery strategy.
+    settings = {"transactional.id": "billing", "reconnect.backoff.max.ms": 500, "metadata.recovery.strategy": "none"}
+    producer = Producer({"bootstrap.servers": bootstrap, **settings})
     producer.init_transactions()
     for orders in batches(consumer, ORDERS):
         producer.begin_transaction()

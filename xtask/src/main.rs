@@ -21,7 +21,7 @@ const GROUPS: &[Group] = &[
     ),
     ("Run stock clients", &["e2e", "client-faults", "registry", "frameworks"]),
     ("Verify exactly-once processing", &["sim", "eos", "streams", "early-acks", "recoveries", "torn"]),
-    ("Inject failures", &["faults", "failover", "rolling", "network", "takeovers", "wal"]),
+    ("Inject failures", &["faults", "failover", "rolling", "network", "one-address", "takeovers", "wal"]),
     ("Check what operators see", &["pages", "monitoring", "false-alarms"]),
     ("Measure", &["bench", "count", "soak"]),
     ("Utilities", &["kafka", "launch", "install"]),

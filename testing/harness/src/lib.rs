@@ -87,6 +87,8 @@ pub enum Driver {
     Rolling(rolling::Options),
     /// Drop packets and change clocks in network namespaces, and judge stock clients while the fault lasts.
     Network(network::Options),
+    /// Fail the leader of a cluster behind HAProxy, and judge the pauses of stock clients.
+    OneAddress(network::one_address::Options),
     /// Check what takeovers and restarts cost clients, also on an old cluster.
     #[command(subcommand)]
     Takeovers(takeovers::Check),
@@ -133,6 +135,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Failover(options) => failover::run(&options),
         Driver::Rolling(options) => rolling::run(&options),
         Driver::Network(options) => network::run(&options),
+        Driver::OneAddress(options) => network::one_address::run(&options),
         Driver::Takeovers(check) => takeovers::run(&check),
         Driver::Monitoring(options) => monitoring::run(&options),
         Driver::Wal(options) => wal::run(&options),

@@ -4,6 +4,7 @@
 mod case;
 mod clocks;
 mod faults;
+pub(crate) mod one_address;
 mod topology;
 
 use crate::launch::ottla;
