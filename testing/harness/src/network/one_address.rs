@@ -87,8 +87,10 @@ impl Setup {
             node.advertised = Some(address.clone());
             node.store_host = Host::Bucket.address();
             node.namespace = Some(topology.namespace(Host::Node(index)));
-            node.flags.push(format!("--http={}:{HTTP_PORT}", node.host));
-            node.flags.push(format!("--listen-internal={}:0", node.host));
+            node.flags = vec![
+                format!("--http={}:{HTTP_PORT}", node.host),
+                format!("--listen-internal={}:0", node.host),
+            ];
             node.spawn()?;
             await_available(index)?;
         }
