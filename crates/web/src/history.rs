@@ -98,7 +98,7 @@ impl History {
     /// Adds a sample. The first one only notes the counters.
     pub(crate) async fn sample(&self, broker: &Context) -> Result<(), HostError> {
         let topics = topics::names(broker).await?;
-        let groups = lag::of_all_groups(broker).await?;
+        let groups = lag::of_groups(broker, lag::LagQuery::default()).await?;
         let mut state = self.lock();
         let elapsed = state.sampled.replace(Instant::now()).map(|previous| previous.elapsed());
         let seconds = elapsed.unwrap_or(INTERVAL).as_secs_f64().max(0.001);

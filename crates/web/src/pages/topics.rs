@@ -95,15 +95,12 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
     topic.restrict_to(&request.user, &name);
     let (partitions, partitions_left_out) = super::truncate(topic.partitions);
     let (producers, producers_left_out) = super::truncate(topic.producers);
-    let mut consumers = lag::of_all_groups(&request.app.broker).await?;
+    let query = lag::LagQuery { topic: Some(name.clone()), ..Default::default() };
+    let mut consumers = lag::of_groups(&request.app.broker, query).await?;
     let mut subjects =
         subject::of_topic(&request.app.registry().unsettled(), &name, Visibility::Live).await?;
     request.app.broker.host().settled().await?;
     subjects.retain(|subject| request.user.sees_subject(subject));
-    consumers.retain_mut(|group| {
-        group.topics.retain(|one| one.topic == name);
-        !group.topics.is_empty()
-    });
     // The history stores only the total lag of all groups, so show that chart only to users who may see them all.
     let sees_all_groups = consumers.iter().all(|group| request.user.sees_group(&group.id));
     let charts: &[_] = if sees_all_groups {

@@ -6,7 +6,7 @@ mod streams;
 pub(crate) use share::QueueDetail;
 
 use super::blocking::{Blocker, OpenTransactions};
-use super::lag::{self, PartitionLag};
+use super::lag::{self, GroupLag, LagQuery, PartitionLag};
 use super::lag_age::{AGE_READ_TIME, MAX_AGE_READS, OldestUnread};
 use crate::format::ByteText;
 use crate::user::User;
@@ -14,9 +14,7 @@ use ottla_broker::Context;
 use ottla_broker::host::HostError;
 use ottla_core::Shard;
 use ottla_core::catalog::Catalog;
-use ottla_core::groups::{
-    ConsumerGroupView, ConsumerView, GroupListing, GroupState, GroupView, MemberView, member_epoch,
-};
+use ottla_core::groups::{ConsumerGroupView, ConsumerView, GroupState, GroupView, MemberView, member_epoch};
 use ottla_core::offsets::OffsetLookup;
 use ottla_types::{Millis, TopicPartition};
 use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
@@ -129,12 +127,10 @@ pub(crate) struct OffsetRow {
 
 /// The groups whose id contains `filter`, limited to the groups and topics that the user may describe.
 pub(crate) async fn list(broker: &Context, user: User, filter: String) -> Result<Vec<GroupRow>, HostError> {
-    let rows = broker.host().read(move |shard, _| {
-        let groups = shard.groups().list().filter(|group| group.group_id.contains(&filter));
-        let visible = groups.filter(|group| user.sees_group(group.group_id));
-        visible.map(|group| GroupRow::of(shard, &user, &group)).collect()
-    });
-    rows.await
+    let groups = lag::of_groups(broker, LagQuery { id_part: filter, topic: None }).await?;
+    broker.host().settled().await?;
+    let visible = groups.into_iter().filter(|group| user.sees_group(&group.id));
+    Ok(visible.map(|group| GroupRow::of(&user, group)).collect())
 }
 
 /// One group, without the topics that the user may not describe; none if there is no group of that id.
@@ -284,18 +280,18 @@ fn waiting_for(state: GroupState, assignment_epoch: i32, members: &[MemberRow]) 
 }
 
 impl GroupRow {
-    fn of(shard: &Shard, user: &User, group: &GroupListing<'_>) -> GroupRow {
-        let mut lags = lag::of_group(shard, group.group_id);
-        hide_topics(&mut lags, user);
+    fn of(user: &User, group: GroupLag) -> GroupRow {
+        let GroupLag { id, state, members, group_type, protocol_type, mut topics } = group;
+        topics.retain(|one| user.sees_topic(&one.topic));
         GroupRow {
-            id: group.group_id.to_owned(),
-            group_type: group.group_type.name(),
-            state: group.state.name(),
-            protocol_type: group.protocol_type.to_owned(),
-            members: group.members,
-            partitions: lags.len(),
-            lag: lags.iter().map(|one| one.lag).sum(),
-            held_back: lags.iter().map(PartitionLag::held_back).sum(),
+            id,
+            group_type,
+            state,
+            protocol_type,
+            members,
+            partitions: topics.iter().map(|one| one.partitions).sum(),
+            lag: topics.iter().map(|one| one.lag).sum(),
+            held_back: topics.iter().map(|one| one.held_back).sum(),
         }
     }
 }

@@ -14,9 +14,12 @@ use ottla_types::TopicPartition;
 use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-/// How many groups are read each time the shard is locked. Clients are served in between.
-const GROUPS_PER_READ: usize = 32;
+/// The shard is released after the group with which this many partitions and offsets have been read.
+const ENTRIES_PER_READ: usize = 8192;
+/// What a group counts for, besides its partitions and offsets.
+const ENTRIES_PER_GROUP: usize = 16;
 
 /// The lag of a group in a partition.
 pub(super) struct PartitionLag<'a> {
@@ -40,6 +43,8 @@ pub(crate) struct TopicLag {
     /// The part of the lag that a read_committed consumer cannot read yet.
     pub(crate) held_back: i64,
     #[serde(skip)]
+    pub(crate) partitions: usize,
+    #[serde(skip)]
     pub(crate) offset_sum: i64,
     /// The partitions with a committed offset and readable records after it, and that offset.
     #[serde(skip)]
@@ -52,7 +57,20 @@ pub(crate) struct GroupLag {
     pub(crate) id: String,
     pub(crate) state: &'static str,
     pub(crate) members: usize,
+    #[serde(skip)]
+    pub(crate) group_type: &'static str,
+    #[serde(skip)]
+    pub(crate) protocol_type: String,
     pub(crate) topics: Vec<TopicLag>,
+}
+
+/// Which lags to read.
+#[derive(Default)]
+pub(crate) struct LagQuery {
+    /// Only the groups whose id contains this.
+    pub(crate) id_part: String,
+    /// Only the groups that read this topic, and only their lag in it.
+    pub(crate) topic: Option<String>,
 }
 
 impl PartitionLag<'_> {
@@ -68,34 +86,66 @@ impl PartitionLag<'_> {
     }
 }
 
-/// Does not wait for the log, because an idle leader on a bucket would have to renew its lease with a write.
-pub(crate) async fn of_all_groups(broker: &Context) -> Result<Vec<GroupLag>, HostError> {
-    let host = broker.host();
-    let listed = host.peek(|shard, _, _| {
-        let groups = shard.groups().list().map(|group| GroupLag {
-            id: group.group_id.to_owned(),
-            state: group.state.name(),
-            members: group.members,
-            topics: Vec::new(),
-        });
-        groups.collect::<Vec<_>>()
-    });
-    let mut remaining = listed.await?.into_iter();
+/// Reads in pieces, and clients are served in between. Does not wait for the log, because an idle leader on a bucket
+/// would have to renew its lease with a write.
+pub(crate) async fn of_groups(broker: &Context, query: LagQuery) -> Result<Vec<GroupLag>, HostError> {
+    let query = Arc::new(query);
     let mut all = Vec::new();
-    while remaining.len() > 0 {
-        let mut groups: Vec<_> = remaining.by_ref().take(GROUPS_PER_READ).collect();
-        let read = host.peek(move |shard, _, _| {
-            groups.iter_mut().for_each(|group| group.topics = by_topic(&of_group(shard, &group.id)));
-            groups
-        });
-        all.extend(read.await?);
+    let mut cursor = Some(String::new());
+    while let Some(first) = cursor {
+        let query = Arc::clone(&query);
+        let (piece, next) = broker.host().peek(move |shard, _, _| query.read_piece(shard, &first)).await?;
+        all.extend(piece);
+        cursor = next;
         tokio::task::yield_now().await;
     }
     Ok(all)
 }
 
+impl LagQuery {
+    /// The groups from the id `first` on, and the id at which the next piece begins.
+    fn read_piece(&self, shard: &Shard, first: &str) -> (Vec<GroupLag>, Option<String>) {
+        let mut piece = Vec::new();
+        let mut entries = 0;
+        for group in shard.groups().list_from(first) {
+            let id = group.group_id;
+            if entries >= ENTRIES_PER_READ {
+                return (piece, Some(id.to_owned()));
+            }
+            entries += ENTRIES_PER_GROUP + group.members;
+            if !id.contains(&self.id_part) {
+                continue;
+            }
+            let mut topics = topics_of(shard, id);
+            topics.retain(|name, _| self.topic.as_deref().is_none_or(|wanted| wanted == *name));
+            let lags = in_topics(shard, id, topics.into_values());
+            let (offsets, _) = shard.offsets().version(id);
+            entries += offsets + lags.len();
+            if self.topic.is_none() || !lags.is_empty() {
+                piece.push(GroupLag {
+                    id: id.to_owned(),
+                    state: group.state.name(),
+                    members: group.members,
+                    group_type: group.group_type.name(),
+                    protocol_type: group.protocol_type.to_owned(),
+                    topics: by_topic(&lags),
+                });
+            }
+        }
+        (piece, None)
+    }
+}
+
 /// The partitions of the topics that a group reads, by topic name and number.
 pub(super) fn of_group<'a>(shard: &'a Shard, group_id: &str) -> Vec<PartitionLag<'a>> {
+    in_topics(shard, group_id, topics_of(shard, group_id).into_values())
+}
+
+fn in_topics<'a>(
+    shard: &'a Shard,
+    group_id: &str,
+    topics: impl IntoIterator<Item = &'a Topic>,
+) -> Vec<PartitionLag<'a>> {
     let share = shard.groups().share(group_id);
     let ignores_transactions =
         share.is_some() && !shard.catalog().group_config(group_id).share().is_read_committed;
@@ -113,7 +163,7 @@ pub(super) fn of_group<'a>(shard: &'a Shard, group_id: &str) -> Vec<PartitionLag
         (offset, (log.high_watermark().0 - offset.unwrap_or(0).max(log.log_start().0)).max(0))
     };
     let mut lags = Vec::new();
-    for topic in topics_of(shard, group_id).into_values() {
+    for topic in topics {
         for (partition, log) in partitions(shard, topic) {
             let at = TopicPartition { topic: topic.id, partition };
             let (offset, lag) = position(at, log);
@@ -127,6 +177,7 @@ pub(super) fn of_group<'a>(shard: &'a Shard, group_id: &str) -> Vec<PartitionLag
 pub(super) fn by_topic(lags: &[PartitionLag<'_>]) -> Vec<TopicLag> {
     let sum = |lags: &[PartitionLag<'_>]| TopicLag {
         topic: lags[0].topic.to_owned(),
+        partitions: lags.len(),
         lag: lags.iter().map(|one| one.lag).sum(),
         uncommitted: lags.iter().filter(|one| one.offset.is_none()).map(|one| one.lag).sum(),
         held_back: lags.iter().map(PartitionLag::held_back).sum(),
@@ -192,7 +243,7 @@ pub(crate) async fn positions(broker: &Context, id: String) -> Result<Option<Gro
     };
     let read = broker.host().read(move |shard, _| {
         Some(GroupPositions {
-            members: shard.groups().list().find(|group| group.group_id == id)?.members,
+            members: shard.groups().list_from(&id).next().filter(|group| group.group_id == id)?.members,
             is_share: shard.groups().share(&id).is_some(),
             partitions: of_group(shard, &id).into_iter().map(position).collect(),
         })

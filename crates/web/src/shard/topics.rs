@@ -103,7 +103,7 @@ pub(super) fn newest_ms(partition: &Partition) -> Option<i64> {
     Some(partition.find_latest_time(Isolation::Uncommitted)?.max_timestamp().0).filter(|millis| *millis >= 0)
 }
 
-/// The id and the name of every topic. Like [`super::lag::of_all_groups`], it does not wait for the log.
+/// The id and the name of every topic. Like [`super::lag::of_groups`], it does not wait for the log.
 pub(crate) async fn names(broker: &Context) -> Result<Vec<(TopicId, String)>, HostError> {
     let all = |shard: &Shard| shard.catalog().topics().map(|topic| (topic.id, topic.name.clone())).collect();
     broker.host().peek(move |shard, _, _| all(shard)).await
