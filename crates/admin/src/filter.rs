@@ -2,14 +2,17 @@
 //!
 //! A filter that cannot be parsed is an error. It must never look like a valid filter with no matches.
 
+mod documents;
 mod number;
 mod syntax;
 
+pub use documents::Documents;
+
+use documents::string_in;
 use number::ExactNumber;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::str::FromStr;
 
 /// A parsed filter.
@@ -72,16 +75,10 @@ impl FieldPath {
         syntax::path_list(text)
     }
 
-    /// The field of a record: a string without its quotes, or else JSON. `views` are as for [`Filter::matches`].
-    pub fn text_in(&self, views: &[&[u8]]) -> Option<String> {
-        let field = self.find(&documents(views))?.get();
+    /// The field of a record: a string without its quotes, or else JSON.
+    pub fn text_in(&self, documents: &Documents<'_>) -> Option<String> {
+        let field = documents.find(&self.steps)?.get();
         Some(serde_json::from_str(field).unwrap_or_else(|_| field.to_owned()))
-    }
-
-    fn find<'a>(&self, documents: &[&'a RawValue]) -> Option<&'a RawValue> {
-        documents
-            .iter()
-            .find_map(|document| self.steps.iter().try_fold(*document, |parent, step| child(parent, step)))
     }
 }
 
@@ -91,12 +88,10 @@ impl Filter {
         self.alternatives.iter().flatten().map(|condition| &condition.path)
     }
 
-    /// Whether a record matches. `views` are alternative JSON representations of the record, and each field is taken
-    /// from the first view that has it. A condition on a missing field is never met.
-    pub fn matches(&self, views: &[&[u8]]) -> bool {
-        let documents = documents(views);
+    /// Whether a record matches. A condition on a missing field is never met.
+    pub fn matches(&self, documents: &Documents<'_>) -> bool {
         let is_met = |condition: &Condition| {
-            condition.path.find(&documents).is_some_and(|field| condition.accepts(field))
+            documents.find(&condition.path.steps).is_some_and(|field| condition.accepts(field))
         };
         self.alternatives.iter().any(|conditions| conditions.iter().all(is_met))
     }
@@ -107,25 +102,14 @@ impl Filter {
     }
 
     /// The subset of [`Filter::paths`] that a record has. A path that no record has is probably mistyped.
-    pub fn paths_in(&self, views: &[&[u8]]) -> Vec<&str> {
-        let documents = documents(views);
-        let present =
-            self.alternatives.iter().flatten().filter(|condition| condition.path.find(&documents).is_some());
+    pub fn paths_in(&self, documents: &Documents<'_>) -> Vec<&str> {
+        let present = self
+            .alternatives
+            .iter()
+            .flatten()
+            .filter(|condition| documents.find(&condition.path.steps).is_some());
         present.map(|condition| condition.path.text.as_str()).collect()
     }
-}
-
-/// The documents are kept as raw text, because parsing would round large numbers.
-fn documents<'a>(views: &[&'a [u8]]) -> Vec<&'a RawValue> {
-    views.iter().filter_map(|view| serde_json::from_slice(view).ok()).collect()
-}
-
-fn child<'a>(parent: &'a RawValue, step: &str) -> Option<&'a RawValue> {
-    if parent.get().starts_with('[') {
-        let elements: Vec<&RawValue> = serde_json::from_str(parent.get()).ok()?;
-        return elements.get(step.parse::<usize>().ok()?).copied();
-    }
-    serde_json::from_str::<BTreeMap<String, &RawValue>>(parent.get()).ok()?.remove(step)
 }
 
 impl Condition {
@@ -144,7 +128,7 @@ impl Condition {
 
 impl Operand {
     fn equals(&self, field: &str) -> bool {
-        if let Ok(text) = serde_json::from_str::<String>(field) {
+        if let Some(text) = string_in(field) {
             return text == self.text;
         }
         match (&self.number, &self.json) {
@@ -156,10 +140,10 @@ impl Operand {
 
     /// Compares a field with this operand. Decimals are rendered as strings, so a string can count as a number.
     fn order_of(&self, field: &str) -> Option<Ordering> {
-        let text = serde_json::from_str::<String>(field).ok();
+        let text = string_in(field);
         match &self.number {
             Some(number) => Some(ExactNumber::parse(text.as_deref().unwrap_or(field))?.cmp(number)),
-            None => Some(text?.cmp(&self.text)),
+            None => Some((*text?).cmp(&self.text)),
         }
     }
 }
@@ -174,7 +158,7 @@ mod tests {
 
     fn matches(filter: &str) -> bool {
         let parsed: Filter = filter.parse().unwrap_or_else(|error| panic!("{filter}: {error}"));
-        parsed.matches(&[ORDER.as_bytes()])
+        parsed.matches(&Documents::new(&[ORDER.as_bytes()]))
     }
 
     #[test]
@@ -272,7 +256,7 @@ mod tests {
     fn the_first_view_that_has_a_field_decides() {
         let views: [&[u8]; 2] = [br#"{"event":{"id":1}}"#, br#"{"event":{"Closed":{"id":1}}}"#];
         let filter: Filter = "event.id=1 and event.Closed.id=1 or evnet=1".parse().unwrap();
-        assert!(filter.matches(&views) && !filter.matches(&views[..1]));
-        assert_eq!(filter.paths_in(&views), ["event.id", "event.Closed.id"]);
+        assert!(filter.matches(&Documents::new(&views)) && !filter.matches(&Documents::new(&views[..1])));
+        assert_eq!(filter.paths_in(&Documents::new(&views)), ["event.id", "event.Closed.id"]);
     }
 }

@@ -1,5 +1,6 @@
 //! Arguments that several commands take: topics and partitions, positions and times, and `NAME=VALUE`.
 
+pub(crate) mod bounded;
 pub(crate) mod deleted_topics;
 pub(crate) mod lookup;
 pub(crate) mod password;

@@ -20,7 +20,7 @@ mod registry;
 mod schemas;
 pub(crate) mod startup;
 mod target;
-pub(crate) mod topics;
+mod topics;
 mod users;
 pub(crate) mod write;
 mod yaml;

@@ -2,16 +2,16 @@
 
 mod mistake;
 
-use crate::admin::{doctor, group, topic};
+use crate::admin::{doctor, group};
 use crate::connection::Connect;
 use crate::failure::Failure;
 use crate::output::out::Out;
+use crate::topic_requests::{self, NewTopic};
 use clap::Args;
 use ottla_client::{
     Client, ConsumedRecord, Consumer, GroupConsumer, GroupOptions, Isolation, Producer, ProducerOptions,
     Record,
 };
-use ottla_wire::messages::create_topics_request::CreatableTopic;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -123,15 +123,15 @@ impl Scenario {
     /// Creates the topics, and returns the producer of orders.
     async fn prepare(&self, out: &mut Out) -> Result<Producer, Failure> {
         self.say(&format!("Topics {} and {}, group {}.", self.orders, self.receipts, self.name), out)?;
-        for name in [&self.orders, &self.receipts] {
-            let topic = CreatableTopic {
-                name: name.as_str().into(),
-                num_partitions: 1,
-                replication_factor: topic::BROKER_DEFAULT,
-                ..Default::default()
-            };
-            topic::create(&self.client, topic, false).await?;
-        }
+        let topic = |name: &String| NewTopic {
+            name: name.clone(),
+            partitions: Some(1),
+            replication_factor: None,
+            config: Vec::new(),
+        };
+        topic_requests::create(&self.client, &[topic(&self.orders), topic(&self.receipts)], false)
+            .await
+            .check()?;
         Ok(Producer::start(self.client.clone(), ProducerOptions::default()).await?)
     }
 
@@ -233,8 +233,7 @@ impl Scenario {
     }
 
     async fn clean_up(&self) -> Result<(), Failure> {
-        topic::delete(&self.client, &self.orders).await?;
-        topic::delete(&self.client, &self.receipts).await?;
+        topic_requests::delete(&self.client, &[self.orders.clone(), self.receipts.clone()]).await.check()?;
         group::delete(&self.client, &self.name).await
     }
 }

@@ -23,5 +23,6 @@ mod registry;
 mod serve;
 mod signals;
 mod storage;
+mod topic_requests;
 
 pub use commands::main;

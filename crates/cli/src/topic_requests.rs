@@ -3,15 +3,19 @@
 use crate::connection::channel::Channel;
 use crate::failure::{Failure, refused};
 use ottla_admin::configs::{self, ConfigResourceType};
-use ottla_wire::Text;
+use ottla_client::{
+    Batch, BatchResults, Client, ClientError, Destination, Results, TopicPartition, by_topic, check_with,
+};
 use ottla_wire::messages::create_partitions_request::CreatePartitionsTopic;
 use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use ottla_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use ottla_wire::messages::delete_topics_request::DeleteTopicState;
 use ottla_wire::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
-    IncrementalAlterConfigsRequest,
+    CreatePartitionsRequest, CreateTopicsRequest, DeleteRecordsRequest, DeleteRecordsResponse,
+    DeleteTopicsRequest, DescribeConfigsRequest, IncrementalAlterConfigsRequest,
 };
-use std::collections::BTreeMap;
+use ottla_wire::{Request, Text};
+use std::collections::{BTreeMap, BTreeSet};
 
 const TOPICS_PER_REQUEST: usize = 250;
 /// Kafka's controller refuses a request with more than 10,000 new partitions and settings.
@@ -56,9 +60,58 @@ impl From<Refusal> for Failure {
     }
 }
 
+/// What has become of the topics of a change. A refused topic does not stop the others, but a lost connection does.
+#[derive(Default)]
+#[must_use]
+pub(crate) struct Outcomes {
+    pub(crate) changed: BTreeSet<String>,
+    pub(crate) refusals: Vec<Refusal>,
+}
+
+impl Outcomes {
+    /// The first refusal, without the advice that is meant for `ottla topic`.
+    pub(crate) fn check(self) -> Result<(), Refusal> {
+        self.refusals.into_iter().next().map_or(Ok(()), |refusal| Err(refusal.without_remedy()))
+    }
+
+    /// Sends the requests one after the other. `results` has the topic, the error code and the message of each result.
+    async fn of<R: Request>(
+        channel: &impl Channel,
+        requests: impl Iterator<Item = R>,
+        results: impl Fn(R::Response) -> Vec<(Text, i16, Option<Text>)>,
+    ) -> Outcomes {
+        let mut outcomes = Outcomes::default();
+        for request in requests {
+            let response = match channel.send(request).await {
+                Ok(response) => response,
+                Err(failure) => {
+                    outcomes.refusals.push(failure.into());
+                    break;
+                }
+            };
+            for (topic, code, message) in results(response) {
+                match check(R::KEY.name(), &topic, code, message.as_ref()) {
+                    Ok(()) => _ = outcomes.changed.insert(topic.to_string()),
+                    Err(refusal) => outcomes.refusals.push(refusal),
+                }
+            }
+        }
+        outcomes
+    }
+}
+
+impl Refusal {
+    fn without_remedy(self) -> Refusal {
+        match self.topic {
+            Some(_) => Refusal { failure: self.failure.without_remedy(), ..self },
+            None => self,
+        }
+    }
+}
+
 fn check(api: &'static str, topic: &str, code: i16, message: Option<&Text>) -> Result<(), Refusal> {
     refused(code, api, || format!("topic {topic:?}"), message.map(|text| &**text))
-        .map_err(|failure| Refusal { topic: Some(topic.to_owned()), failure: failure.without_remedy() })
+        .map_err(|failure| Refusal { topic: Some(topic.to_owned()), failure })
 }
 
 /// Splits a list into the parts for one request each.
@@ -83,12 +136,8 @@ pub(crate) async fn describe(
             some.iter().flat_map(|name| configs::describe(ConfigResourceType::Topic, name).resources);
         let request = DescribeConfigsRequest { resources: resources.collect(), ..Default::default() };
         for result in channel.send(request).await?.results {
-            check(
-                "DescribeConfigs",
-                &result.resource_name,
-                result.error_code,
-                result.error_message.as_ref(),
-            )?;
+            check("DescribeConfigs", &result.resource_name, result.error_code, result.error_message.as_ref())
+                .map_err(Refusal::without_remedy)?;
             let settings = result.configs.iter().filter_map(|config| {
                 let is_own = configs::source_name(config.config_source) == "topic";
                 Some((
@@ -102,11 +151,7 @@ pub(crate) async fn describe(
     Ok(found)
 }
 
-pub(crate) async fn create(
-    channel: &impl Channel,
-    topics: &[NewTopic],
-    validate_only: bool,
-) -> Result<(), Refusal> {
+pub(crate) async fn create(channel: &impl Channel, topics: &[NewTopic], validate_only: bool) -> Outcomes {
     let config = |(name, value): &(String, String)| CreatableTopicConfig {
         name: name.as_str().into(),
         value: Some(value.as_str().into()),
@@ -119,91 +164,124 @@ pub(crate) async fn create(
         configs: topic.config.iter().map(config).collect(),
         ..Default::default()
     };
-    for some in requests_of(topics, |topic| topic.partitions.unwrap_or(1) as usize + topic.config.len()) {
-        let topics = some.iter().map(creatable).collect();
-        let request =
-            CreateTopicsRequest { topics, timeout_ms: CHANGE_TIMEOUT, validate_only, ..Default::default() };
-        for result in channel.send(request).await?.topics {
-            check("CreateTopics", &result.name, result.error_code, result.error_message.as_ref())?;
-        }
-    }
-    Ok(())
+    let requests = requests_of(topics, |topic| topic.partitions.unwrap_or(1) as usize + topic.config.len())
+        .map(|some| {
+            let topics = some.iter().map(creatable).collect();
+            CreateTopicsRequest { topics, timeout_ms: CHANGE_TIMEOUT, validate_only, ..Default::default() }
+        });
+    Outcomes::of(channel, requests, |response| {
+        response.topics.into_iter().map(|one| (one.name, one.error_code, one.error_message)).collect()
+    })
+    .await
 }
 
 pub(crate) async fn alter(
     channel: &impl Channel,
     topics: &[(String, SettingChanges)],
     validate_only: bool,
-) -> Result<(), Refusal> {
-    for some in requests_of(topics, |(_, changes)| changes.len()) {
+) -> Outcomes {
+    let requests = requests_of(topics, |(_, changes)| changes.len()).map(|some| {
         let resources = some.iter().flat_map(|(name, changes)| {
             let changes = changes.iter().map(|(key, value)| (key.as_str(), value.as_deref()));
             configs::alter(ConfigResourceType::Topic, name, changes).resources
         });
-        let request = IncrementalAlterConfigsRequest {
-            resources: resources.collect(),
-            validate_only,
-            ..Default::default()
-        };
-        for result in channel.send(request).await?.responses {
-            check(
-                "IncrementalAlterConfigs",
-                &result.resource_name,
-                result.error_code,
-                result.error_message.as_ref(),
-            )?;
-        }
-    }
-    Ok(())
+        IncrementalAlterConfigsRequest { resources: resources.collect(), validate_only, ..Default::default() }
+    });
+    Outcomes::of(channel, requests, |response| {
+        response
+            .responses
+            .into_iter()
+            .map(|one| (one.resource_name, one.error_code, one.error_message))
+            .collect()
+    })
+    .await
 }
 
 /// Gives each topic this number of partitions.
-pub(crate) async fn grow(
-    channel: &impl Channel,
-    topics: &[(String, i32)],
-    validate_only: bool,
-) -> Result<(), Refusal> {
+pub(crate) async fn grow(channel: &impl Channel, topics: &[(String, i32)], validate_only: bool) -> Outcomes {
     let grown = |(name, count): &(String, i32)| CreatePartitionsTopic {
         name: name.as_str().into(),
         count: *count,
         assignments: None,
         ..Default::default()
     };
-    for some in requests_of(topics, |(_, count)| *count as usize) {
+    let requests = requests_of(topics, |(_, count)| *count as usize).map(|some| {
         let topics = some.iter().map(grown).collect();
-        let request = CreatePartitionsRequest {
-            topics,
-            timeout_ms: CHANGE_TIMEOUT,
-            validate_only,
-            ..Default::default()
-        };
-        for result in channel.send(request).await?.results {
-            check("CreatePartitions", &result.name, result.error_code, result.error_message.as_ref())?;
-        }
-    }
-    Ok(())
+        CreatePartitionsRequest { topics, timeout_ms: CHANGE_TIMEOUT, validate_only, ..Default::default() }
+    });
+    Outcomes::of(channel, requests, |response| {
+        response.results.into_iter().map(|one| (one.name, one.error_code, one.error_message)).collect()
+    })
+    .await
 }
 
-pub(crate) async fn delete(channel: &impl Channel, topics: &[String]) -> Result<(), Refusal> {
-    for some in topics.chunks(TOPICS_PER_REQUEST) {
-        let topics = some
-            .iter()
-            .map(|name| DeleteTopicState { name: Some(name.as_str().into()), ..Default::default() });
-        let request = DeleteTopicsRequest {
-            topics: topics.collect(),
-            timeout_ms: CHANGE_TIMEOUT,
-            ..Default::default()
-        };
-        for result in channel.send(request).await?.responses {
-            check(
-                "DeleteTopics",
-                result.name.as_deref().unwrap_or_default(),
-                result.error_code,
-                result.error_message.as_ref(),
-            )?;
-        }
+pub(crate) async fn delete(channel: &impl Channel, topics: &[String]) -> Outcomes {
+    let topic = |name: &String| DeleteTopicState { name: Some(name.as_str().into()), ..Default::default() };
+    let requests = topics.chunks(TOPICS_PER_REQUEST).map(|some| DeleteTopicsRequest {
+        topics: some.iter().map(topic).collect(),
+        timeout_ms: CHANGE_TIMEOUT,
+        ..Default::default()
+    });
+    Outcomes::of(channel, requests, |response| {
+        let results = response.responses.into_iter();
+        results.map(|one| (one.name.unwrap_or_default(), one.error_code, one.error_message)).collect()
+    })
+    .await
+}
+
+/// Deletes the records before an offset in each partition.
+pub(crate) async fn delete_before(
+    client: &Client,
+    offsets: BTreeMap<TopicPartition, i64>,
+) -> Results<TopicPartition, ()> {
+    client.call_batch(&DeleteRecords(&offsets), offsets.keys().cloned()).await
+}
+
+struct DeleteRecords<'a>(&'a BTreeMap<TopicPartition, i64>);
+
+impl Batch for DeleteRecords<'_> {
+    type Key = TopicPartition;
+    type Value = ();
+    type Request = DeleteRecordsRequest;
+
+    /// The topic may be another one with the same name by the time of a retry.
+    fn is_retried(&self) -> bool {
+        false
     }
-    Ok(())
+
+    fn destination<'a>(&self, partition: &'a TopicPartition) -> Destination<'a> {
+        Destination::Leader(partition)
+    }
+
+    fn request(&self, partitions: &[TopicPartition], _: i16) -> DeleteRecordsRequest {
+        let topics = by_topic(
+            partitions,
+            |name, partitions| DeleteRecordsTopic { name: name.into(), partitions, ..Default::default() },
+            |at| DeleteRecordsPartition {
+                partition_index: at.partition,
+                offset: self.0[at],
+                ..Default::default()
+            },
+        );
+        DeleteRecordsRequest { topics, timeout_ms: CHANGE_TIMEOUT, ..Default::default() }
+    }
+
+    fn results(
+        &self,
+        _: &[TopicPartition],
+        response: DeleteRecordsResponse,
+        _: i16,
+    ) -> Result<BatchResults<Self>, ClientError> {
+        let mut results = Results::new();
+        for topic in &response.topics {
+            for row in &topic.partitions {
+                let at = TopicPartition::new(&topic.name, row.partition_index);
+                let checked = check_with(row.error_code, "DeleteRecords", || at.to_string(), None);
+                results.insert(at, checked);
+            }
+        }
+        Ok(results)
+    }
 }
 
 #[cfg(test)]

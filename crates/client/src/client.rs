@@ -1,30 +1,22 @@
 //! The client: connections to every broker, the choice of the broker for a request, and retries.
 
-use crate::cluster::{Coordinator, Node, View};
+use crate::backoff::{Backoff, FIRST_PAUSE, LONGEST_PAUSE};
+use crate::cluster::{Node, View};
 use crate::connection::Connection;
-use crate::error::{ClientError, check_with};
+use crate::error::ClientError;
 use crate::security::Security;
-use crate::versions::ours;
+use futures_util::future::try_join_all;
 use ottla_sync::{Mutex, MutexGuard};
-use ottla_wire::messages::find_coordinator_response::Coordinator as FoundCoordinator;
-use ottla_wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
-use ottla_wire::{ErrorCode, Request, Versions};
+use ottla_wire::{Request, Versions};
 use std::collections::HashMap;
 use std::future::Future;
 use std::net::Ipv6Addr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 /// Every version that the schema has.
-const ANY_VERSION: Versions = Versions::new(0, i16::MAX);
-/// The first version of FindCoordinator with a list of keys, from Kafka 3.0.
-const FIND_MANY_COORDINATORS: i16 = 4;
-const FIRST_PAUSE: Duration = Duration::from_millis(10);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// Attempts before an unknown topic counts as missing, because a broker may not know a topic yet that was just created.
-const UNKNOWN_TOPIC_ATTEMPTS: u32 = 6;
+pub(crate) const ANY_VERSION: Versions = Versions::new(0, i16::MAX);
 
 /// The options of a client.
 #[derive(Clone, Debug)]
@@ -149,99 +141,38 @@ impl Client {
         connection.call(&request, version, self.0.options.request_timeout + held).await
     }
 
-    /// Sends a request whose form depends on the version: the newest of `versions` that the broker has.
-    pub(crate) async fn call_in_form<R: Request>(
+    /// The connection to a broker, and the newest of `versions` that the broker has.
+    pub(crate) async fn connection_for<R: Request>(
         &self,
         node: Node,
         versions: Versions,
-        request: impl FnOnce(i16) -> R,
-    ) -> Result<(R::Response, i16), ClientError> {
+    ) -> Result<(Arc<Connection>, i16), ClientError> {
         let connection = self.connection(node).await?;
         let version = connection.served().choose_of::<R>(connection.peer(), versions)?;
-        Ok((connection.call(&request(version), version, self.0.options.request_timeout).await?, version))
-    }
-
-    /// The newest of `versions` that a broker has.
-    pub(crate) async fn version_of<R: Request>(
-        &self,
-        node: Node,
-        versions: Versions,
-    ) -> Result<i16, ClientError> {
-        let connection = self.connection(node).await?;
-        connection.served().choose_of::<R>(connection.peer(), versions)
+        Ok((connection, version))
     }
 
     /// Sends requests to several brokers at once and waits for all the responses.
-    pub(crate) async fn call_each<R: Request + Send + Sync + 'static>(
+    pub(crate) async fn call_each<R: Request>(
         &self,
-        requests: Vec<(Node, R)>,
+        requests: impl IntoIterator<Item = (Node, R)>,
         versions: Versions,
         held: Duration,
-    ) -> Result<Vec<R::Response>, ClientError>
-    where
-        R::Response: Send,
-    {
-        let mut calls = JoinSet::new();
-        for (node, request) in requests {
-            let client = self.clone();
-            calls.spawn(async move { client.call_patiently(node, request, versions, held).await });
-        }
-        let mut answers = Vec::new();
-        while let Some(answer) = calls.join_next().await {
-            answers
-                .push(answer.map_err(|error| ClientError::Misuse(format!("a call ended early: {error}")))??);
-        }
-        Ok(answers)
+    ) -> Result<Vec<R::Response>, ClientError> {
+        let calls =
+            requests.into_iter().map(|(node, request)| self.call_patiently(node, request, versions, held));
+        try_join_all(calls).await
+    }
+
+    /// Sends a request to every broker at once. Nothing is retried.
+    pub async fn call_all<R: Request + Clone>(&self, request: R) -> Result<Vec<R::Response>, ClientError> {
+        let requests = Vec::from_iter(self.brokers().await?.into_iter().map(|node| (node, request.clone())));
+        self.call_each(requests, ANY_VERSION, Duration::ZERO).await
     }
 
     /// The level at which the cluster has finalized a feature; 0 if it has not.
     pub async fn finalized_feature(&self, feature: &str) -> Result<i16, ClientError> {
         Ok(self.connection(Node::Any).await?.served().finalized(feature))
-    }
-
-    /// The coordinator of `key`; cached until a retriable error.
-    pub async fn coordinator(&self, kind: Coordinator, key: &str) -> Result<Node, ClientError> {
-        if let Some(id) = self.view().coordinators.get(&(kind, key.to_owned())) {
-            return Ok(Node::Id(*id));
-        }
-        let request = |version| match version {
-            ..FIND_MANY_COORDINATORS => {
-                FindCoordinatorRequest { key_type: kind as i8, key: key.into(), ..Default::default() }
-            }
-            _ => FindCoordinatorRequest {
-                key_type: kind as i8,
-                coordinator_keys: vec![key.into()],
-                ..Default::default()
-            },
-        };
-        let versions = Versions::new(1, ours::<FindCoordinatorRequest>(ANY_VERSION).max);
-        let (mut answer, version) = self.call_in_form(Node::Any, versions, request).await?;
-        if version < FIND_MANY_COORDINATORS {
-            let FindCoordinatorResponse { error_code, error_message, node_id, host, port, .. } =
-                answer.clone();
-            answer.coordinators.push(FoundCoordinator {
-                error_code,
-                error_message,
-                node_id,
-                host,
-                port,
-                ..Default::default()
-            });
-        }
-        let found = answer.coordinators.into_iter().next().ok_or_else(|| ClientError::Malformed {
-            what: format!("response to FindCoordinator for {key:?}"),
-            reason: "it contains no coordinator".to_owned(),
-        })?;
-        check_with(
-            found.error_code,
-            "FindCoordinator",
-            || format!("{key:?}"),
-            found.error_message.as_deref(),
-        )?;
-        let mut view = self.view();
-        view.brokers.insert(found.node_id, format!("{}:{}", found.host, found.port));
-        view.coordinators.insert((kind, key.to_owned()), found.node_id);
-        Ok(Node::Id(found.node_id))
     }
 
     /// Repeats `attempt` until it succeeds, fails with an error that is not retriable, or `patience` has passed. Cached
@@ -251,30 +182,18 @@ impl Client {
         what: &str,
         attempt: impl Fn() -> F,
     ) -> Result<T, ClientError> {
-        let started = Instant::now();
-        let mut pause = FIRST_PAUSE;
-        for attempts in 1.. {
+        let mut backoff = Backoff::new(self.0.options.patience);
+        loop {
             let error = match attempt().await {
                 Ok(done) => return Ok(done),
-                Err(error) if !error.is_retriable() => return Err(error),
                 Err(error) => error,
             };
-            if error.is(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) && attempts >= UNKNOWN_TOPIC_ATTEMPTS {
-                return Err(error);
-            }
-            let after = started.elapsed();
-            if after + pause >= self.0.options.patience {
-                return Err(ClientError::Timeout {
-                    what: what.to_owned(),
-                    after,
-                    last: Some(Box::new(error)),
-                });
+            if let Some(last) = backoff.final_error(error, || what.to_owned()) {
+                return Err(last);
             }
             self.view().forget();
-            sleep(pause).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            backoff.pause().await;
         }
-        Err(ClientError::Misuse("more attempts than can be counted".to_owned()))
     }
 
     pub(crate) fn view(&self) -> MutexGuard<'_, View> {

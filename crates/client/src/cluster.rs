@@ -5,9 +5,11 @@ use crate::error::{ClientError, check};
 use ottla_wire::messages::metadata_response::MetadataResponseTopic;
 use ottla_wire::{ErrorCode, Uuid};
 use std::collections::{BTreeMap, HashMap};
+use std::fmt;
+use std::sync::Arc;
 
 /// The broker that a request goes to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Node {
     /// Any broker that can be reached.
     Any,
@@ -16,7 +18,7 @@ pub enum Node {
 }
 
 /// The key of a coordinator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Coordinator {
     /// A consumer group, by its name.
     Group = 0,
@@ -30,7 +32,7 @@ pub(crate) struct View {
     /// Addresses by broker id.
     pub(crate) brokers: BTreeMap<i32, String>,
     /// Topics that were looked up, by name.
-    pub(crate) topics: HashMap<String, Topic>,
+    pub(crate) topics: HashMap<String, Arc<Topic>>,
     /// Broker ids by the key that they coordinate.
     pub(crate) coordinators: HashMap<(Coordinator, String), i32>,
 }
@@ -70,6 +72,43 @@ pub struct Partition {
     pub in_sync: Vec<i32>,
 }
 
+/// The name of a partition. It is displayed as in a sentence.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TopicPartition {
+    /// Name of the topic.
+    pub topic: Arc<str>,
+    /// Number of the partition.
+    pub partition: i32,
+}
+
+impl TopicPartition {
+    /// One partition of a topic.
+    pub fn new(topic: &str, partition: i32) -> TopicPartition {
+        TopicPartition { topic: topic.into(), partition }
+    }
+
+    /// Several partitions of a topic.
+    pub fn list(topic: &str, partitions: impl IntoIterator<Item = i32>) -> Vec<TopicPartition> {
+        let topic = Arc::<str>::from(topic);
+        partitions
+            .into_iter()
+            .map(|partition| TopicPartition { topic: Arc::clone(&topic), partition })
+            .collect()
+    }
+}
+
+impl fmt::Display for TopicPartition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "partition {} of topic {:?}", self.partition, self.topic)
+    }
+}
+
+impl fmt::Debug for TopicPartition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
 impl Topic {
     /// The leader of a partition; [`ClientError::Kafka`] if there is no such partition or no leader at the moment.
     pub fn leader(&self, partition: i32) -> Result<Node, ClientError> {
@@ -83,9 +122,9 @@ impl Topic {
         }
     }
 
-    /// Whether a response's entry is for this topic: lower versions have its name, higher ones its id.
-    pub(crate) fn is(&self, name: &str, id: Uuid) -> bool {
-        name == self.name || (name.is_empty() && id == self.id)
+    /// The names of its partitions, sorted.
+    pub fn all_partitions(&self) -> Vec<TopicPartition> {
+        TopicPartition::list(&self.name, self.partitions.keys().copied())
     }
 }
 

@@ -121,13 +121,13 @@ impl ClientError {
     }
 }
 
-/// Turns an error code of a response into a result; `about` names the topic, partition, group or id.
+/// As [`check_with`], for a response without a message.
 pub(crate) fn check(code: i16, api: &'static str, about: impl FnOnce() -> String) -> Result<(), ClientError> {
     check_with(code, api, about, None)
 }
 
-/// As [`check`], with the broker's own message.
-pub(crate) fn check_with(
+/// Turns an error code and the broker's message into a result; `about` names the topic, partition, group or id.
+pub fn check_with(
     code: i16,
     api: &'static str,
     about: impl FnOnce() -> String,

@@ -9,15 +9,16 @@
 //! `poll` sends the heartbeats. A member that does not poll for a session timeout is removed from the group.
 
 use crate::assign::{Share, Strategy, Subscriber, assign};
+use crate::batch::all_ok;
 use crate::client::{Client, millis};
-use crate::cluster::Coordinator;
+use crate::cluster::{Coordinator, TopicPartition};
 use crate::commit::{GroupOffset, Membership};
 use crate::consumer::{Consumer, Isolation};
 use crate::error::{ClientError, check};
 use crate::offsets::Start;
 use crate::record::ConsumedRecord;
 use bytes::Bytes;
-use ottla_wire::messages::consumer_protocol_assignment::TopicPartition;
+use ottla_wire::messages::consumer_protocol_assignment::TopicPartition as AssignedTopic;
 use ottla_wire::messages::join_group_request::JoinGroupRequestProtocol;
 use ottla_wire::messages::leave_group_request::MemberIdentity;
 use ottla_wire::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -26,7 +27,7 @@ use ottla_wire::messages::{
     JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
 };
 use ottla_wire::{ErrorCode, Message, Versions};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -72,7 +73,7 @@ pub struct GroupConsumer {
     membership: Membership,
     joined: bool,
     last_heartbeat: Instant,
-    committed: Vec<GroupOffset>,
+    committed: BTreeMap<TopicPartition, i64>,
 }
 
 impl GroupConsumer {
@@ -85,7 +86,7 @@ impl GroupConsumer {
             options,
             joined: false,
             last_heartbeat: Instant::now(),
-            committed: Vec::new(),
+            committed: BTreeMap::new(),
         }
     }
 
@@ -127,18 +128,15 @@ impl GroupConsumer {
 
     /// As [`GroupConsumer::commit`], with offsets that the caller gives.
     pub async fn commit_at(&mut self, offsets: &[GroupOffset]) -> Result<bool, ClientError> {
-        let changed: Vec<GroupOffset> =
-            offsets.iter().filter(|offset| !self.committed.contains(offset)).cloned().collect();
+        let entry = |at: &GroupOffset| (TopicPartition::new(&at.topic, at.partition), at.offset);
+        let is_new = |at: &&GroupOffset| self.committed.get(&entry(at).0) != Some(&at.offset);
+        let changed = Vec::from_iter(offsets.iter().filter(is_new).cloned());
         if changed.is_empty() {
             return Ok(true);
         }
         match self.client.commit_offsets(&self.membership, &changed).await {
             Ok(()) => {
-                let same = |old: &GroupOffset, new: &GroupOffset| {
-                    old.topic == new.topic && old.partition == new.partition
-                };
-                self.committed.retain(|old| !changed.iter().any(|new| same(old, new)));
-                self.committed.extend(changed);
+                self.committed.extend(changed.iter().map(entry));
                 Ok(true)
             }
             Err(error) if self.is_lost(&error) => Ok(false),
@@ -292,7 +290,10 @@ impl GroupConsumer {
             members.push(Subscriber { member_id: member.member_id.to_string(), topics });
         }
         let mut counts = BTreeMap::new();
-        for topic in members.iter().flat_map(|member| &member.topics) {
+        let topics: BTreeSet<String> = members.iter().flat_map(|member| &member.topics).cloned().collect();
+        // This fills the cache, so only a topic that is not ready needs a request of its own.
+        self.client.shared_topics(topics.clone(), true).await;
+        for topic in &topics {
             match self.client.ready_topic(topic, true).await {
                 Ok(known) => counts.insert(topic.clone(), known.partitions.len() as i32),
                 Err(error) if error.is(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => None,
@@ -305,30 +306,30 @@ impl GroupConsumer {
 
     /// Starts to read at the committed offsets, or else where the options say.
     async fn take_up(&mut self, share: Share) -> Result<(), ClientError> {
-        let client = self.client.clone();
         self.consumer.unassign();
+        let GroupOptions { group_id, start, isolation, .. } = &self.options;
+        let mut partitions = Vec::from_iter(
+            share.into_iter().flat_map(|(topic, numbers)| TopicPartition::list(&topic, numbers)),
+        );
         self.committed.clear();
-        for (topic, partitions) in share {
-            let committed =
-                client.committed_offsets(&self.options.group_id, Some((&topic, &partitions))).await?;
-            let is_new = |p: &&i32| !committed.iter().any(|known| known.offset.partition == **p);
-            let fresh: Vec<i32> = partitions.iter().filter(is_new).copied().collect();
-            let started =
-                client.start_offsets(&topic, &fresh, self.options.start, self.options.isolation).await?;
-            for (partition, offset) in started {
-                self.consumer.assign(&topic, partition, offset);
-            }
-            for known in committed {
-                self.consumer.assign(&topic, known.offset.partition, known.offset.offset);
-                self.committed.push(known.offset);
-            }
+        if partitions.is_empty() {
+            return Ok(());
+        }
+        for known in self.client.committed_offsets(group_id, Some(&partitions)).await? {
+            let GroupOffset { topic, partition, offset } = known.offset;
+            self.committed.insert(TopicPartition::new(&topic, partition), offset);
+        }
+        partitions.retain(|at| !self.committed.contains_key(at));
+        let started = all_ok(self.client.offsets(&partitions, *start, *isolation).await)?;
+        for (at, offset) in started.iter().chain(&self.committed) {
+            self.consumer.assign(&at.topic, at.partition, *offset);
         }
         Ok(())
     }
 }
 
 fn write_assignment(member_id: String, share: Share) -> Result<SyncGroupRequestAssignment, ClientError> {
-    let partitions = share.into_iter().map(|(topic, partitions)| TopicPartition {
+    let partitions = share.into_iter().map(|(topic, partitions)| AssignedTopic {
         topic: topic.into(),
         partitions: partitions.into(),
         ..Default::default()

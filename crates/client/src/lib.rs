@@ -3,7 +3,7 @@
 //! It is internal to Ottla, and may change in any version.
 //!
 //! The `ottla` commands and the tests use it. It uses the newest version of each API that both sides have; every
-//! request of the protocol can be sent with [`Client::call`].
+//! request of the protocol can be sent with [`Client::call`]. For a list of items, use [`Client::call_batch`].
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), ottla_client::ClientError> {
@@ -27,12 +27,15 @@
 
 mod aborted;
 mod assign;
+mod backoff;
+mod batch;
 mod blocking;
 mod client;
 mod cluster;
 mod commit;
 mod connection;
 mod consumer;
+mod coordinators;
 mod error;
 mod group;
 mod metadata;
@@ -46,15 +49,16 @@ mod transaction;
 mod versions;
 
 pub use assign::Strategy;
+pub use batch::{Batch, BatchResults, Destination, Results, all_ok, by_topic, only, without_refused};
 pub use blocking::BlockingConnection;
 pub use client::{Client, Options, Outage};
-pub use cluster::{Coordinator, Node, Partition, Topic};
+pub use cluster::{Coordinator, Node, Partition, Topic, TopicPartition};
 pub use commit::{GroupOffset, Membership};
 pub use consumer::{Consumer, Isolation, is_out_of_range};
-pub use error::ClientError;
+pub use error::{ClientError, check_with};
 pub use group::{GroupConsumer, GroupOptions};
 pub use murmur::partition_of;
-pub use offsets::{CommittedOffset, OffsetAndTimestamp, Start};
+pub use offsets::{CommittedOffset, Start};
 pub use ottla_wire::codec::Compression;
 pub use producer::{Producer, ProducerOptions, RecordMetadata};
 pub use record::{ConsumedRecord, Header, Record};

@@ -1,7 +1,8 @@
 //! OffsetFetch in both its forms: for one group up to version 7, and for a list of groups since Kafka 3.0.
 
+use crate::batch::{Batch, BatchResults, Destination, Results, by_topic, only};
 use crate::client::Client;
-use crate::cluster::Node;
+use crate::cluster::{Coordinator, Node, TopicPartition};
 use crate::commit::GroupOffset;
 use crate::error::{ClientError, check};
 use crate::offsets::CommittedOffset;
@@ -14,109 +15,122 @@ use ottla_wire::messages::offset_fetch_response::{
 };
 use ottla_wire::messages::{OffsetFetchRequest, OffsetFetchResponse};
 use ottla_wire::{ErrorCode, Versions};
-use std::collections::BTreeMap;
-use tokio::task::JoinSet;
 
 /// Version 2 is the first that can ask for all topics. From 10 on, topics are named by ids.
 const VERSIONS: Versions = Versions::new(2, 9);
 /// The first version that can wait for open transactions, from Kafka 2.5.
 const STABLE_OFFSETS: i16 = 7;
 const MANY_GROUPS: i16 = 8;
-/// The groups in one request, or the requests in flight to an older broker.
-const GROUPS_AT_ONCE: usize = 100;
+/// A group may have thousands of offsets.
+const GROUPS_PER_REQUEST: usize = 100;
 
-/// The offsets of each group, or why the broker has refused them.
-type ByGroup = BTreeMap<String, Result<Vec<CommittedOffset>, ClientError>>;
+struct FetchOffsets<'a> {
+    /// Sorted; none for all partitions.
+    partitions: Option<&'a [TopicPartition]>,
+    /// A group is refused while an open transaction holds one of its offsets. Brokers before Kafka 2.5 ignore this.
+    require_stable: bool,
+}
 
 impl Client {
-    /// The committed offsets of many groups that have this coordinator, in few round trips. Nothing is retried. With
-    /// `require_stable`, a group is refused while an open transaction holds one of its offsets; brokers before
-    /// Kafka 2.5 ignore that.
+    /// What a group has committed for some partitions, or for all. Waits until no open transaction holds offsets of
+    /// those partitions; without a list, a broker may leave out partitions that have no committed offset yet.
+    pub async fn committed_offsets(
+        &self,
+        group: &str,
+        partitions: Option<&[TopicPartition]>,
+    ) -> Result<Vec<CommittedOffset>, ClientError> {
+        let mut sorted = partitions.map(<[_]>::to_vec);
+        sorted.iter_mut().for_each(|partitions| partitions.sort());
+        let batch = FetchOffsets { partitions: sorted.as_deref(), require_stable: true };
+        only(self.call_batch(&batch, [group.to_owned()]).await)
+    }
+
+    /// The offsets that a group has committed, without waiting for open transactions.
+    pub async fn committed_so_far(&self, group: &str) -> Result<Vec<CommittedOffset>, ClientError> {
+        only(self.committed_by_group(vec![group.to_owned()]).await)
+    }
+
+    /// As [`Client::committed_so_far`], for many groups.
+    pub async fn committed_by_group(&self, groups: Vec<String>) -> Results<String, Vec<CommittedOffset>> {
+        self.call_batch(&FetchOffsets { partitions: None, require_stable: false }, groups).await
+    }
+
+    /// The committed offsets of groups that have this coordinator. Nothing is retried, and only the broker's refusals
+    /// are results of single groups. With `require_stable`, a group is refused while an open transaction holds one of
+    /// its offsets.
     pub async fn committed_offsets_of_groups(
         &self,
         coordinator: Node,
         groups: &[String],
         require_stable: bool,
-    ) -> Result<BTreeMap<String, Result<Vec<CommittedOffset>, ClientError>>, ClientError> {
-        let takes_many = self.version_of::<OffsetFetchRequest>(coordinator, VERSIONS).await? >= MANY_GROUPS;
-        let mut found = ByGroup::new();
-        for some in groups.chunks(GROUPS_AT_ONCE) {
-            let mut calls = JoinSet::new();
-            for groups in some.chunks(if takes_many { GROUPS_AT_ONCE } else { 1 }) {
-                let client = self.clone();
-                let groups = groups.to_vec();
-                calls.spawn(
-                    async move { client.fetch_offsets(coordinator, &groups, None, require_stable).await },
-                );
-            }
-            while let Some(call) = calls.join_next().await {
-                found.extend(
-                    call.map_err(|error| ClientError::Misuse(format!("a call ended early: {error}")))??,
-                );
-            }
-        }
-        Ok(found)
-    }
-
-    pub(crate) async fn committed_at(
-        &self,
-        coordinator: Node,
-        group: &str,
-        within: Option<(&str, &[i32])>,
-        require_stable: bool,
-    ) -> Result<Vec<CommittedOffset>, ClientError> {
-        let mut found = self.fetch_offsets(coordinator, &[group.to_owned()], within, require_stable).await?;
-        found.remove(group).unwrap_or(Ok(Vec::new()))
-    }
-
-    /// An older broker gets only the first group.
-    async fn fetch_offsets(
-        &self,
-        coordinator: Node,
-        groups: &[String],
-        within: Option<(&str, &[i32])>,
-        require_stable: bool,
-    ) -> Result<ByGroup, ClientError> {
-        let request = |version| request(version, groups, within, require_stable);
-        let (answer, version) = self.call_in_form(coordinator, VERSIONS, request).await?;
-        let found = if version < MANY_GROUPS { vec![as_group(&groups[0], answer)] } else { answer.groups };
-        Ok(found.iter().map(|group| (group.group_id.to_string(), offsets_of(group))).collect())
+    ) -> Result<Results<String, Vec<CommittedOffset>>, ClientError> {
+        let found =
+            self.send_keys(&FetchOffsets { partitions: None, require_stable }, coordinator, groups).await;
+        let unanswered =
+            found.values().find_map(|result| result.as_ref().err().filter(|error| error.code().is_none()));
+        unanswered.cloned().map_or(Ok(found), Err)
     }
 }
 
-fn request(
-    version: i16,
-    groups: &[String],
-    within: Option<(&str, &[i32])>,
-    require_stable: bool,
-) -> OffsetFetchRequest {
-    let require_stable = require_stable && version >= STABLE_OFFSETS;
-    if version < MANY_GROUPS {
-        let topics = within.map(|(topic, partitions)| {
-            vec![OffsetFetchRequestTopic {
-                name: topic.into(),
-                partition_indexes: partitions.into(),
+impl Batch for FetchOffsets<'_> {
+    type Key = String;
+    type Value = Vec<CommittedOffset>;
+    type Request = OffsetFetchRequest;
+
+    fn versions(&self) -> Versions {
+        VERSIONS
+    }
+
+    fn max_keys(&self, version: i16) -> usize {
+        if version < MANY_GROUPS { 1 } else { GROUPS_PER_REQUEST }
+    }
+
+    fn destination<'a>(&self, group: &'a String) -> Destination<'a> {
+        Destination::Coordinator(Coordinator::Group, group)
+    }
+
+    fn request(&self, groups: &[String], version: i16) -> OffsetFetchRequest {
+        let require_stable = self.require_stable && version >= STABLE_OFFSETS;
+        if version < MANY_GROUPS {
+            let topic = |name: &str, partition_indexes| OffsetFetchRequestTopic {
+                name: name.into(),
+                partition_indexes,
                 ..Default::default()
-            }]
-        });
-        return OffsetFetchRequest {
-            group_id: groups[0].as_str().into(),
-            topics,
-            require_stable,
+            };
+            let topics = self.partitions.map(|partitions| by_topic(partitions, topic, |at| at.partition));
+            return OffsetFetchRequest {
+                group_id: groups[0].as_str().into(),
+                topics,
+                require_stable,
+                ..Default::default()
+            };
+        }
+        let topic = |name: &str, partition_indexes| OffsetFetchRequestTopics {
+            name: name.into(),
+            partition_indexes,
             ..Default::default()
         };
+        let group = |id: &String| {
+            let topics = self.partitions.map(|partitions| by_topic(partitions, topic, |at| at.partition));
+            OffsetFetchRequestGroup { group_id: id.as_str().into(), topics, ..Default::default() }
+        };
+        OffsetFetchRequest {
+            groups: groups.iter().map(group).collect(),
+            require_stable,
+            ..Default::default()
+        }
     }
-    let group = |id: &String| {
-        let topics = within.map(|(topic, partitions)| {
-            vec![OffsetFetchRequestTopics {
-                name: topic.into(),
-                partition_indexes: partitions.into(),
-                ..Default::default()
-            }]
-        });
-        OffsetFetchRequestGroup { group_id: id.as_str().into(), topics, ..Default::default() }
-    };
-    OffsetFetchRequest { groups: groups.iter().map(group).collect(), require_stable, ..Default::default() }
+
+    fn results(
+        &self,
+        groups: &[String],
+        response: OffsetFetchResponse,
+        version: i16,
+    ) -> Result<BatchResults<Self>, ClientError> {
+        let found =
+            if version < MANY_GROUPS { vec![as_group(&groups[0], response)] } else { response.groups };
+        Ok(found.iter().map(|group| (group.group_id.to_string(), offsets_of(group))).collect())
+    }
 }
 
 /// A response of the older form in the newer one.

@@ -1,16 +1,17 @@
 //! Offsets of partitions (ListOffsets), and committed offsets of groups.
 
+use crate::batch::{Batch, BatchResults, Destination, Results, all_ok, by_topic};
 use crate::client::{Client, millis};
-use crate::cluster::{Coordinator, Node};
+use crate::cluster::{Coordinator, TopicPartition};
 use crate::commit::{GroupOffset, Membership};
 use crate::consumer::Isolation;
 use crate::error::{ClientError, check};
+use crate::versions::ours;
 use ottla_wire::Versions;
 use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use ottla_wire::messages::{ListOffsetsRequest, OffsetCommitRequest};
+use ottla_wire::messages::{ListOffsetsRequest, ListOffsetsResponse, OffsetCommitRequest};
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 /// A position in a partition, as a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,13 +34,58 @@ impl Start {
     }
 }
 
-/// A position in a partition, as in a ListOffsets response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OffsetAndTimestamp {
-    /// The offset; -1 if no record is that late.
-    pub offset: i64,
-    /// Timestamp of the record there, -1 if the query does not need it.
-    pub timestamp: i64,
+struct ListOffsets {
+    start: Start,
+    isolation: Isolation,
+    timeout_ms: i32,
+}
+
+impl Batch for ListOffsets {
+    type Key = TopicPartition;
+    /// -1 if no record is that late.
+    type Value = i64;
+    type Request = ListOffsetsRequest;
+
+    fn versions(&self) -> Versions {
+        ours::<ListOffsetsRequest>(Versions::new(1, i16::MAX))
+    }
+
+    fn destination<'a>(&self, partition: &'a TopicPartition) -> Destination<'a> {
+        Destination::Leader(partition)
+    }
+
+    fn request(&self, partitions: &[TopicPartition], _: i16) -> ListOffsetsRequest {
+        let timestamp = self.start.timestamp();
+        let topics = by_topic(
+            partitions,
+            |name, partitions| ListOffsetsTopic { name: name.into(), partitions, ..Default::default() },
+            |at| ListOffsetsPartition { partition_index: at.partition, timestamp, ..Default::default() },
+        );
+        ListOffsetsRequest {
+            replica_id: -1,
+            isolation_level: self.isolation as i8,
+            topics,
+            timeout_ms: self.timeout_ms,
+            ..Default::default()
+        }
+    }
+
+    fn results(
+        &self,
+        _: &[TopicPartition],
+        response: ListOffsetsResponse,
+        _: i16,
+    ) -> Result<BatchResults<Self>, ClientError> {
+        let mut results = Results::new();
+        for topic in &response.topics {
+            for row in &topic.partitions {
+                let at = TopicPartition::new(&topic.name, row.partition_index);
+                let checked = check(row.error_code, "ListOffsets", || at.to_string());
+                results.insert(at, checked.map(|()| row.offset));
+            }
+        }
+        Ok(results)
+    }
 }
 
 /// The committed offset of a group for a partition.
@@ -52,19 +98,32 @@ pub struct CommittedOffset {
 }
 
 impl Client {
-    /// Looks up a position in each of the given partitions of a topic.
-    pub async fn list_offsets(
+    /// Looks up a position in each partition. A time after the last record gives the end, so a read can start at each
+    /// offset.
+    pub async fn offsets(
         &self,
-        topic: &str,
-        partitions: &[i32],
+        partitions: &[TopicPartition],
         start: Start,
         isolation: Isolation,
-    ) -> Result<BTreeMap<i32, OffsetAndTimestamp>, ClientError> {
-        let look = || self.list_offsets_once(topic, partitions, start, isolation);
-        self.retrying(&format!("offsets of topic {topic:?}"), look).await
+    ) -> Results<TopicPartition, i64> {
+        let timeout_ms = millis(self.options().request_timeout);
+        let mut offsets = Results::new();
+        if let Start::Time(_) = start {
+            // The end is read first, so that a record that arrives between the two requests is not skipped.
+            let latest = ListOffsets { start: Start::Latest, isolation, timeout_ms };
+            offsets = self.call_batch(&latest, partitions.to_vec()).await;
+        }
+        let usable =
+            Vec::from_iter(partitions.iter().filter(|at| offsets.get(at).is_none_or(Result::is_ok)).cloned());
+        for (at, found) in self.call_batch(&ListOffsets { start, isolation, timeout_ms }, usable).await {
+            if !(matches!(found, Ok(..0)) && offsets.contains_key(&at)) {
+                offsets.insert(at, found);
+            }
+        }
+        offsets
     }
 
-    /// As [`Client::list_offsets`], but a time after the last record gives the end, so a read can start at each offset.
+    /// As [`Client::offsets`], for partitions of one topic. It fails if one of them does.
     pub async fn start_offsets(
         &self,
         topic: &str,
@@ -72,87 +131,9 @@ impl Client {
         start: Start,
         isolation: Isolation,
     ) -> Result<BTreeMap<i32, i64>, ClientError> {
-        // The end is read first, so that a record that arrives between the two requests is not skipped.
-        let queries = matches!(start, Start::Time(_)).then_some(Start::Latest).into_iter().chain([start]);
-        let mut offsets = BTreeMap::new();
-        for query in queries {
-            let found = self.list_offsets(topic, partitions, query, isolation).await?;
-            offsets.extend(
-                found.iter().filter(|(_, at)| at.offset >= 0).map(|(partition, at)| (*partition, at.offset)),
-            );
-        }
-        Ok(offsets)
-    }
-
-    async fn list_offsets_once(
-        &self,
-        topic: &str,
-        partitions: &[i32],
-        start: Start,
-        isolation: Isolation,
-    ) -> Result<BTreeMap<i32, OffsetAndTimestamp>, ClientError> {
-        let known = self.topic(topic, false).await?;
-        let mut by_leader: Vec<(Node, ListOffsetsRequest)> = Vec::new();
-        for partition in partitions {
-            let leader = known.leader(*partition)?;
-            let wanted = ListOffsetsPartition {
-                partition_index: *partition,
-                timestamp: start.timestamp(),
-                ..Default::default()
-            };
-            if let Some((_, request)) = by_leader.iter_mut().find(|(node, _)| *node == leader) {
-                request.topics[0].partitions.push(wanted);
-                continue;
-            }
-            let topic =
-                ListOffsetsTopic { name: topic.into(), partitions: vec![wanted], ..Default::default() };
-            let request = ListOffsetsRequest {
-                replica_id: -1,
-                isolation_level: isolation as i8,
-                topics: vec![topic],
-                timeout_ms: millis(self.options().request_timeout),
-                ..Default::default()
-            };
-            by_leader.push((leader, request));
-        }
-        let mut found = BTreeMap::new();
-        for answer in self.call_each(by_leader, Versions::new(1, i16::MAX), Duration::ZERO).await? {
-            for partition in answer.topics.iter().flat_map(|topic| &topic.partitions) {
-                let about = || format!("partition {} of topic {topic:?}", partition.partition_index);
-                check(partition.error_code, "ListOffsets", about)?;
-                let place = OffsetAndTimestamp { offset: partition.offset, timestamp: partition.timestamp };
-                found.insert(partition.partition_index, place);
-            }
-        }
-        Ok(found)
-    }
-
-    /// What a group has committed: for some partitions of one topic, or everything. Waits until no open transaction
-    /// holds offsets of those partitions; without a list of partitions, a broker may leave out partitions that have no
-    /// committed offset yet.
-    pub async fn committed_offsets(
-        &self,
-        group: &str,
-        within: Option<(&str, &[i32])>,
-    ) -> Result<Vec<CommittedOffset>, ClientError> {
-        let look = || self.committed_once(group, within, true);
-        self.retrying(&format!("offsets of group {group:?}"), look).await
-    }
-
-    /// The offsets that a group has committed, without waiting for open transactions.
-    pub async fn committed_so_far(&self, group: &str) -> Result<Vec<CommittedOffset>, ClientError> {
-        let look = || self.committed_once(group, None, false);
-        self.retrying(&format!("offsets of group {group:?}"), look).await
-    }
-
-    async fn committed_once(
-        &self,
-        group: &str,
-        within: Option<(&str, &[i32])>,
-        require_stable: bool,
-    ) -> Result<Vec<CommittedOffset>, ClientError> {
-        let node = self.coordinator(Coordinator::Group, group).await?;
-        self.committed_at(node, group, within, require_stable).await
+        let partitions = TopicPartition::list(topic, partitions.iter().copied());
+        let offsets = all_ok(self.offsets(&partitions, start, isolation).await)?;
+        Ok(offsets.into_iter().map(|(at, offset)| (at.partition, offset)).collect())
     }
 
     /// Commits offsets of a group, outside of any transaction.
@@ -177,25 +158,23 @@ impl Client {
     }
 
     async fn commit_once(&self, group: &Membership, offsets: &[CommittedOffset]) -> Result<(), ClientError> {
-        let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
+        let mut by_name = BTreeMap::<&str, Vec<_>>::new();
         for CommittedOffset { offset, metadata } in offsets {
-            let partition = OffsetCommitRequestPartition {
+            by_name.entry(&offset.topic).or_default().push(OffsetCommitRequestPartition {
                 committed_metadata: Some(metadata.as_str().into()),
                 partition_index: offset.partition,
                 committed_offset: offset.offset,
                 ..Default::default()
-            };
-            if let Some(topic) = topics.iter_mut().find(|topic| topic.name == *offset.topic) {
-                topic.partitions.push(partition);
-                continue;
-            }
-            topics.push(OffsetCommitRequestTopic {
-                name: offset.topic.as_str().into(),
-                topic_id: self.topic(&offset.topic, false).await?.id,
-                partitions: vec![partition],
-                ..Default::default()
             });
         }
+        let names = Vec::from_iter(by_name.keys().map(ToString::to_string));
+        let known = all_ok(self.shared_topics(names, false).await)?;
+        let topics = Vec::from_iter(by_name.into_iter().map(|(name, partitions)| OffsetCommitRequestTopic {
+            name: name.into(),
+            topic_id: known[name].id,
+            partitions,
+            ..Default::default()
+        }));
         let request = OffsetCommitRequest {
             group_id: group.group_id.as_str().into(),
             generation_id_or_member_epoch: group.generation,

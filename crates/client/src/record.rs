@@ -1,11 +1,13 @@
 //! Records for callers of the client, and the batches that carry them.
 
 use crate::aborted::{AbortedFilter, BatchFacts};
+use crate::cluster::TopicPartition;
 use crate::error::ClientError;
 use bytes::Bytes;
 use ottla_types::{ProducerEpoch, ProducerId};
 use ottla_wire::batch::{self, Batch, BatchBuilder, BatchError, ControlRecord, NewRecord};
 use ottla_wire::codec::Compression;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The largest decompressed batch, in bytes.
@@ -48,6 +50,13 @@ pub struct ConsumedRecord {
     pub headers: Vec<Header>,
 }
 
+impl ConsumedRecord {
+    /// The partition that it was read from.
+    pub fn topic_partition(&self) -> TopicPartition {
+        TopicPartition { topic: Arc::clone(&self.topic), partition: self.partition }
+    }
+}
+
 impl Record {
     /// Upper bound of its bytes in a batch.
     pub(crate) fn size(&self) -> usize {
@@ -72,12 +81,10 @@ pub(crate) fn encode_batch(head: &BatchHead, records: &[Record]) -> Result<Bytes
         .producer(head.producer_id.0, head.producer_epoch.0, head.base_sequence)
         .transactional(head.transactional);
     for record in records {
-        let header = |(name, value): &'_ Header| (name.as_bytes().to_vec(), value.clone());
-        let headers: Vec<(Vec<u8>, Option<Bytes>)> = record.headers.iter().map(header).collect();
-        let headers: Vec<batch::Header<'_>> = headers
-            .iter()
-            .map(|(name, value)| batch::Header { key: name, value: value.as_deref() })
-            .collect();
+        let headers = record.headers.iter();
+        let headers = Vec::from_iter(
+            headers.map(|(name, value)| batch::Header { key: name.as_bytes(), value: value.as_deref() }),
+        );
         builder.push(&NewRecord {
             timestamp: record.timestamp.unwrap_or(-1),
             key: record.key.as_deref(),
@@ -91,31 +98,21 @@ pub(crate) fn encode_batch(head: &BatchHead, records: &[Record]) -> Result<Bytes
     })
 }
 
-/// The decoded batches of one partition in a Fetch response.
-pub(crate) struct DecodedBatches {
-    /// The records to be delivered.
-    pub(crate) records: Vec<ConsumedRecord>,
-    /// The last offset of the batches, delivered or not.
-    pub(crate) last_offset: Option<i64>,
-}
-
-/// Reads the batches of a response. An incomplete batch at the end is left for the next fetch.
-pub(crate) fn decode_batches(
-    bytes: &Bytes,
-    topic: &Arc<str>,
-    partition: i32,
+/// Adds the records of a fetched batch that are within `offsets` and not aborted. Returns the bytes of memory that
+/// they take.
+pub(crate) fn decode_batch(
+    batch: &Batch,
+    at: &TopicPartition,
+    offsets: &Range<i64>,
     filter: &mut AbortedFilter,
-) -> Result<DecodedBatches, BatchError> {
-    let mut decoded = DecodedBatches { records: Vec::new(), last_offset: None };
-    for batch in batch::split(bytes) {
-        let batch = batch?;
-        batch.check_crc()?;
-        if filter.keeps(&facts(&batch)?) {
-            read_records(&batch, topic, partition, &mut decoded.records)?;
-        }
-        decoded.last_offset = Some(batch.header().last_offset());
+    records: &mut Vec<ConsumedRecord>,
+) -> Result<usize, BatchError> {
+    batch.check_crc()?;
+    // The filter must see every marker, also those before the range.
+    if !filter.keeps(&facts(batch)?) || batch.header().last_offset() < offsets.start {
+        return Ok(0);
     }
-    Ok(decoded)
+    read_records(batch, at, offsets, records)
 }
 
 fn facts(batch: &Batch) -> Result<BatchFacts, BatchError> {
@@ -140,29 +137,35 @@ fn facts(batch: &Batch) -> Result<BatchFacts, BatchError> {
 
 fn read_records(
     batch: &Batch,
-    topic: &Arc<str>,
-    partition: i32,
+    at: &TopicPartition,
+    offsets: &Range<i64>,
     records: &mut Vec<ConsumedRecord>,
-) -> Result<(), BatchError> {
+) -> Result<usize, BatchError> {
     let header = batch.header();
     let set = batch.records(LARGEST_BATCH)?;
     let share = |bytes: Option<&[u8]>| bytes.map(|bytes| set.body().slice_ref(bytes));
+    let named =
+        |header: batch::Header<'_>| (String::from_utf8_lossy(header.key).into_owned(), share(header.value));
+    let mut bytes = set.body().len();
     for record in set.iter() {
         let record = record?;
-        let named = |header: batch::Header<'_>| {
-            (String::from_utf8_lossy(header.key).into_owned(), share(header.value))
-        };
+        let offset = header.base_offset + i64::from(record.offset_delta);
+        if !offsets.contains(&offset) {
+            continue;
+        }
+        let headers = Vec::from_iter(record.headers.map(named));
+        bytes += size_of::<ConsumedRecord>() + size_of_val(&headers[..]);
         records.push(ConsumedRecord {
-            topic: topic.clone(),
-            partition,
-            offset: header.base_offset + i64::from(record.offset_delta),
+            topic: Arc::clone(&at.topic),
+            partition: at.partition,
+            offset,
             timestamp: header.timestamp(record.timestamp_delta),
             key: share(record.key),
             value: share(record.value),
-            headers: record.headers.map(named).collect(),
+            headers,
         });
     }
-    Ok(())
+    Ok(bytes)
 }
 
 #[cfg(test)]
@@ -195,6 +198,14 @@ mod tests {
         }
     }
 
+    fn read(bytes: &Bytes) -> Result<Vec<ConsumedRecord>, BatchError> {
+        let (at, mut records) = (TopicPartition::new("t", 5), Vec::new());
+        for batch in batch::split(bytes) {
+            decode_batch(&batch?, &at, &(0..i64::MAX), &mut AbortedFilter::default(), &mut records)?;
+        }
+        Ok(records)
+    }
+
     proptest! {
         #[test]
         fn what_was_sent_is_read_back(
@@ -202,10 +213,9 @@ mod tests {
         ) {
             let codec = Compression::from_number(codec).unwrap();
             let batch = encode_batch(&head(base, codec), &sent).unwrap();
-            let read = decode_batches(&batch, &"t".into(), 5, &mut AbortedFilter::default()).unwrap();
-            prop_assert_eq!(read.last_offset, Some(sent.len() as i64 - 1));
-            prop_assert_eq!(read.records.len(), sent.len());
-            for (offset, (read, sent)) in read.records.iter().zip(&sent).enumerate() {
+            let read = read(&batch).unwrap();
+            prop_assert_eq!(read.len(), sent.len());
+            for (offset, (read, sent)) in read.iter().zip(&sent).enumerate() {
                 prop_assert_eq!(read.offset, offset as i64);
                 prop_assert_eq!(Some(read.timestamp), sent.timestamp);
                 prop_assert_eq!((&read.key, &read.value, &read.headers), (&sent.key, &sent.value, &sent.headers));
@@ -226,10 +236,9 @@ mod tests {
             let place = cut.index(batch.len());
             batch[place] ^= flip;
             let damaged = Bytes::from(batch);
-            let read = |bytes: &Bytes| decode_batches(bytes, &"t".into(), 0, &mut AbortedFilter::default());
             let _ = read(&damaged);
             let cut = read(&damaged.slice(..place));
-            prop_assert!(cut.is_err() || cut.is_ok_and(|decoded| decoded.records.is_empty()));
+            prop_assert!(cut.is_err() || cut.is_ok_and(|records| records.is_empty()));
         }
     }
 }

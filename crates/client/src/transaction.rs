@@ -8,6 +8,7 @@
 //!                     broken ─────────── abort ───────────┘
 //! ```
 
+use crate::batch::all_ok;
 use crate::client::Client;
 use crate::cluster::Coordinator;
 use crate::commit::{GroupOffset, Membership};
@@ -22,7 +23,7 @@ use ottla_wire::messages::txn_offset_commit_request::{
 use ottla_wire::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, EndTxnResponse, TxnOffsetCommitRequest,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The feature level from which Produce and TxnOffsetCommit add to the transaction and EndTxn bumps the epoch (T-03).
 const ADDS_BY_ITSELF: i16 = 2;
@@ -224,25 +225,21 @@ async fn offset_topics(
     client: &Client,
     offsets: &[GroupOffset],
 ) -> Result<Vec<TxnOffsetCommitRequestTopic>, ClientError> {
-    let mut topics: Vec<TxnOffsetCommitRequestTopic> = Vec::new();
+    let mut by_name = BTreeMap::<&str, Vec<_>>::new();
     for offset in offsets {
-        let place = match topics.iter().position(|topic| topic.name == *offset.topic) {
-            Some(place) => place,
-            None => {
-                let known = client.topic(&offset.topic, false).await?;
-                topics.push(TxnOffsetCommitRequestTopic {
-                    name: offset.topic.as_str().into(),
-                    topic_id: known.id,
-                    ..Default::default()
-                });
-                topics.len() - 1
-            }
-        };
-        topics[place].partitions.push(TxnOffsetCommitRequestPartition {
+        by_name.entry(&offset.topic).or_default().push(TxnOffsetCommitRequestPartition {
             partition_index: offset.partition,
             committed_offset: offset.offset,
             ..Default::default()
         });
     }
-    Ok(topics)
+    let names = Vec::from_iter(by_name.keys().map(ToString::to_string));
+    let known = all_ok(client.shared_topics(names, false).await)?;
+    let topics = by_name.into_iter().map(|(name, partitions)| TxnOffsetCommitRequestTopic {
+        name: name.into(),
+        topic_id: known[name].id,
+        partitions,
+        ..Default::default()
+    });
+    Ok(topics.collect())
 }

@@ -20,6 +20,7 @@ mod systemd;
 mod times;
 mod usability;
 mod user_text;
+mod width;
 
 use ottla::Broker;
 use ottla_client::{Client, GroupOffset, Membership, Node, Producer, ProducerOptions, Record};

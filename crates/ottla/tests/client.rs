@@ -9,7 +9,7 @@ use bytes::Bytes;
 use ottla::Broker;
 use ottla_client::{
     Client, ClientError, Compression, ConsumedRecord, Consumer, GroupConsumer, GroupOffset, GroupOptions,
-    Isolation, Membership, Node, Producer, ProducerOptions, Record, Start,
+    Isolation, Membership, Node, Producer, ProducerOptions, Record, Start, TopicPartition,
 };
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::CreateTopicsRequest;
@@ -162,7 +162,8 @@ async fn offsets_in_a_transaction_count_when_it_commits() {
     let group = Membership::outside(&topic);
     let offset = |offset| vec![GroupOffset { topic: topic.clone(), partition: 0, offset }];
     let committed = async || {
-        let committed = client.committed_offsets(&topic, Some((&topic, &[0]))).await.unwrap();
+        let committed =
+            client.committed_offsets(&topic, Some(&[TopicPartition::new(&topic, 0)])).await.unwrap();
         committed.into_iter().map(|committed| committed.offset).collect::<Vec<_>>()
     };
     producer.begin().await.unwrap();
@@ -271,7 +272,7 @@ async fn two_members_share_a_topic_and_one_takes_over() {
 async fn failures_say_what_and_where() {
     let (_broker, client, topic) = cluster("errors").await;
     let missing =
-        client.list_offsets(&topic, &[0], Start::Latest, Isolation::ReadCommitted).await.unwrap_err();
+        client.start_offsets(&topic, &[0], Start::Latest, Isolation::ReadCommitted).await.unwrap_err();
     assert!(missing.is(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION), "{missing}");
     assert!(missing.to_string().contains(&topic), "{missing}");
     create(&client, &topic, 1).await;

@@ -222,8 +222,8 @@ impl Config {
 }
 
 async fn log_dirs(client: &Client, topics: &[String], json: bool, out: &mut Out) -> Result<(), Failure> {
-    for name in topics {
-        lookup::topic(client, name).await?;
+    if !topics.is_empty() {
+        lookup::topics_or_all(client, topics).await?;
     }
     let mut objects = Vec::new();
     for id in broker_ids(client).await? {

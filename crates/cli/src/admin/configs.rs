@@ -4,13 +4,20 @@ use crate::failure::{Failure, refused};
 use crate::output::out::Out;
 use crate::output::terminal::say;
 use ottla_admin::configs::{self, ConfigResourceType};
-use ottla_client::{Client, Node};
+use ottla_client::{Batch, BatchResults, Client, ClientError, Destination, Node, Results, check_with, only};
 use ottla_core::config::{TOPIC_KEYS, broker_key, broker_keys, group_keys};
 use ottla_wire::ErrorCode;
+use ottla_wire::messages::describe_configs_response::DescribeConfigsResourceResult;
+use ottla_wire::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::marker::PhantomData;
 
-#[derive(Clone, Copy)]
+/// The response has the documentation of every key, tens of kilobytes for each resource.
+const RESOURCES_PER_REQUEST: usize = 50;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Resource<'a> {
     Topic(&'a str),
     Group(&'a str),
@@ -56,23 +63,7 @@ impl Resource<'_> {
 
     /// Every key, sorted by name.
     pub(super) async fn describe(self, client: &Client) -> Result<Vec<Setting>, Failure> {
-        let (node, resource_type, resource_name) = self.address();
-        let mut request = configs::describe(resource_type, &resource_name);
-        request.include_documentation = true;
-        let mut result = client.call(node, request).await?.results.pop().unwrap_or_default();
-        refused(result.error_code, "DescribeConfigs", || self.to_string(), result.error_message.as_deref())?;
-        result.configs.sort_by(|a, b| a.name.cmp(&b.name));
-        let settings = result.configs.iter().map(|config| Setting {
-            warning: config
-                .documentation
-                .as_deref()
-                .and_then(|text| Some(text.split_once(". Warning: ")?.1.to_owned())),
-            name: config.name.to_string(),
-            value: config.value.as_deref().map(str::to_owned),
-            source: configs::source_name(config.config_source),
-            read_only: config.read_only,
-        });
-        Ok(settings.collect())
+        Ok(only(describe_all(client, [self]).await)?)
     }
 
     /// Prints the broker's warnings about the settings.
@@ -84,7 +75,7 @@ impl Resource<'_> {
 
     /// The same after a change that has set these keys. The user need not be allowed to read the settings.
     pub(super) async fn warn_after_change(self, client: &Client, set: &[(String, String)]) {
-        if set.iter().any(|(key, _)| key == "max.message.bytes" || key == "message.max.bytes") {
+        if may_cause_warning(set) {
             self.warn_of(&self.describe(client).await.unwrap_or_default());
         }
     }
@@ -167,6 +158,93 @@ impl Resource<'_> {
         match unknown {
             Some(name) => failure.suggest(name, known),
             None => failure,
+        }
+    }
+}
+
+fn may_cause_warning(set: &[(String, String)]) -> bool {
+    set.iter().any(|(key, _)| key == "max.message.bytes" || key == "message.max.bytes")
+}
+
+/// As [`Resource::warn_after_change`], for many topics.
+pub(super) async fn warn_after_topic_changes(
+    client: &Client,
+    topics: &BTreeSet<String>,
+    set: &[(String, String)],
+) {
+    if may_cause_warning(set) {
+        for (topic, settings) in describe_all(client, topics.iter().map(|name| Resource::Topic(name))).await {
+            topic.warn_of(&settings.unwrap_or_default());
+        }
+    }
+}
+
+/// As [`Resource::describe`], for many resources.
+pub(super) async fn describe_all<'a>(
+    client: &Client,
+    resources: impl IntoIterator<Item = Resource<'a>>,
+) -> Results<Resource<'a>, Vec<Setting>> {
+    client.call_batch(&DescribeConfigs(PhantomData), resources).await
+}
+
+struct DescribeConfigs<'a>(PhantomData<Resource<'a>>);
+
+impl<'r> Batch for DescribeConfigs<'r> {
+    type Key = Resource<'r>;
+    type Value = Vec<Setting>;
+    type Request = DescribeConfigsRequest;
+
+    fn max_keys(&self, _: i16) -> usize {
+        RESOURCES_PER_REQUEST
+    }
+
+    fn destination<'a>(&self, resource: &'a Resource<'r>) -> Destination<'a> {
+        Destination::Node(resource.address().0)
+    }
+
+    fn request(&self, resources: &[Resource<'r>], _: i16) -> DescribeConfigsRequest {
+        let addresses = resources.iter().map(|resource| resource.address());
+        let resources =
+            addresses.flat_map(|(_, kind, name)| configs::describe(kind, &name).resources).collect();
+        DescribeConfigsRequest { resources, include_documentation: true, ..Default::default() }
+    }
+
+    fn results(
+        &self,
+        resources: &[Resource<'r>],
+        response: DescribeConfigsResponse,
+        _: i16,
+    ) -> Result<BatchResults<Self>, ClientError> {
+        let mut found = BTreeMap::from_iter(
+            response.results.into_iter().map(|one| ((one.resource_type, one.resource_name.to_string()), one)),
+        );
+        let result = |resource: &Resource<'r>| {
+            let (_, kind, name) = resource.address();
+            let mut one = found.remove(&(kind as i8, name))?;
+            one.configs.sort_by(|a, b| a.name.cmp(&b.name));
+            let checked = check_with(
+                one.error_code,
+                "DescribeConfigs",
+                || resource.to_string(),
+                one.error_message.as_deref(),
+            );
+            Some((*resource, checked.map(|()| one.configs.iter().map(Setting::from).collect())))
+        };
+        Ok(resources.iter().filter_map(result).collect())
+    }
+}
+
+impl From<&DescribeConfigsResourceResult> for Setting {
+    fn from(config: &DescribeConfigsResourceResult) -> Setting {
+        Setting {
+            warning: config
+                .documentation
+                .as_deref()
+                .and_then(|text| Some(text.split_once(". Warning: ")?.1.to_owned())),
+            name: config.name.to_string(),
+            value: config.value.as_deref().map(str::to_owned),
+            source: configs::source_name(config.config_source),
+            read_only: config.read_only,
         }
     }
 }

@@ -3,20 +3,20 @@
 mod config;
 mod database_positions;
 mod description;
+mod inspection;
 mod lag;
 mod reset;
 mod saved_offsets;
 pub(crate) mod share_offsets;
 
-use super::configs::Resource;
 use crate::connection::Connect;
 use crate::failure::{Failure, refused};
 use crate::output::advice::with_connection;
 use crate::output::out::Out;
 use clap::{Args, Subcommand};
-use description::Description;
-use lag::{EndOffsets, PartitionLag};
-use ottla_client::{Client, ClientError, Coordinator};
+use inspection::Inspection;
+use lag::Totals;
+use ottla_client::{Client, ClientError, Coordinator, without_refused};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::list_groups_response::ListedGroup;
 use ottla_wire::messages::{DeleteGroupsRequest, ListGroupsRequest};
@@ -85,8 +85,7 @@ impl Group {
 
 async fn list(client: &Client) -> Result<Vec<ListedGroup>, Failure> {
     let mut groups: Vec<ListedGroup> = Vec::new();
-    for node in client.brokers().await? {
-        let answer = client.call(node, ListGroupsRequest::default()).await?;
+    for answer in client.call_all(ListGroupsRequest::default()).await? {
         refused(answer.error_code, "ListGroups", || "all groups".to_owned(), None)?;
         groups.extend(answer.groups);
     }
@@ -108,49 +107,24 @@ async fn find(client: &Client, group: &str) -> Result<ListedGroup, Failure> {
 
 /// An object for each group, with its number of members and total lag.
 pub(super) async fn summaries(client: &Client) -> Result<Vec<Value>, Failure> {
-    let mut objects = Vec::new();
-    let mut ends = EndOffsets::default();
-    for group in list(client).await? {
-        let (members, lags) = match inspect(client, &group, &mut ends).await {
-            Ok((description, lags)) => (Some(description.member_count()), lags),
-            // The group was deleted meanwhile, or the principal may only list it.
-            Err(failure) if failure.code().is_some() => (None, Vec::new()),
-            Err(failure) => return Err(failure),
-        };
-        objects.push(json!({
+    let groups = list(client).await?;
+    let (inspections, ends) = Inspection::of_all(client, &groups).await?;
+    // A group may have been deleted meanwhile, or the principal may only list it.
+    let inspections = without_refused(inspections)?;
+    let summary = |group: &ListedGroup| {
+        let inspection = inspections.get(&*group.group_id);
+        let totals = inspection.map(|inspection| inspection.totals(&ends)).unwrap_or_default();
+        json!({
             "group": &*group.group_id,
             "state": &*group.group_state,
             "type": &*group.group_type,
             "protocol_type": &*group.protocol_type,
-            "members": members,
-            "lag": lag::total(&lags),
-            "held_back": lag::total_held_back(&lags),
-        }));
-    }
-    Ok(objects)
-}
-
-async fn inspect(
-    client: &Client,
-    group: &ListedGroup,
-    ends: &mut EndOffsets,
-) -> Result<(Description, Vec<PartitionLag>), Failure> {
-    let description = Description::fetch(client, group).await?;
-    let mut lags = match is_share(group) {
-        true => share_offsets::lags(client, &group.group_id).await?,
-        false => lag::of_group(client, &group.group_id, description.owners(), ends).await?,
+            "members": inspection.map(|inspection| inspection.description.member_count()),
+            "lag": totals.lag,
+            "held_back": totals.held_back,
+        })
     };
-    if is_share(group) && reads_committed(client, &group.group_id).await {
-        lag::add_held_back(client, &mut lags, ends).await?;
-    }
-    Ok((description, lags))
-}
-
-/// Whether a share group uses `read_committed`. Also false if the principal may not read its configuration.
-async fn reads_committed(client: &Client, group: &str) -> bool {
-    let settings = Resource::Group(group).describe(client).await.unwrap_or_default();
-    let level = settings.iter().find(|setting| setting.name == "share.isolation.level");
-    level.is_some_and(|level| level.value.as_deref() == Some("read_committed"))
+    Ok(groups.iter().map(summary).collect())
 }
 
 fn is_share(group: &ListedGroup) -> bool {
@@ -159,15 +133,16 @@ fn is_share(group: &ListedGroup) -> bool {
 
 async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
     let group = find(client, name).await?;
-    let (description, mut lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
+    let (description, mut lags) = Inspection::of_one(client, &group).await?;
+    let totals = Totals::of(&lags);
     lag::add_seconds(client, &mut lags).await;
     let in_database =
         if is_share(&group) { Ok(Vec::new()) } else { database_positions::read(client, name).await };
     if json {
         let mut object = description.json(name);
         database_positions::add_to(&mut object, &in_database);
-        object["lag"] = lag::total(&lags).into();
-        object["held_back"] = lag::total_held_back(&lags).into();
+        object["lag"] = totals.lag.into();
+        object["held_back"] = totals.held_back.into();
         object["offsets"] = lag::objects(&lags, is_share(&group)).into();
         return Ok(out.json(&object)?);
     }
@@ -183,7 +158,7 @@ async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Res
             row.topic, row.partition
         ))?;
     }
-    if lag::total_held_back(&lags) > Some(0) {
+    if totals.held_back > Some(0) {
         out.line("")?;
         out.line(
             "Part of the lag is held back by an open transaction: read_committed consumers cannot read it yet.",
@@ -195,7 +170,7 @@ async fn describe(client: &Client, name: &str, json: bool, out: &mut Out) -> Res
 
 async fn offsets(client: &Client, name: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
     let group = find(client, name).await?;
-    let (_, lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
+    let (_, lags) = Inspection::of_one(client, &group).await?;
     lag::print(&lags, is_share(&group), json, out)
 }
 

@@ -1,6 +1,6 @@
 //! `ottla topic`: lists, creates, changes and deletes topics.
 
-pub(crate) mod offsets;
+mod offsets;
 mod repair_end;
 mod undelete;
 
@@ -8,22 +8,14 @@ use super::configs::{self, Resource, Setting};
 use crate::arguments::config_entry;
 use crate::arguments::lookup::{self, TopicSelection};
 use crate::connection::Connect;
-use crate::failure::{Failure, refused};
-use crate::output::out::{Out, numbers};
+use crate::failure::Failure;
+use crate::output::out::{Out, counted, numbers};
+use crate::topic_requests::{self, NewTopic, Outcomes, SettingChanges};
 use clap::{Args, Subcommand};
-use ottla_client::{Client, Node, Topic as TopicMetadata};
+use ottla_client::{Client, Topic as TopicMetadata};
 use ottla_wire::ErrorCode;
-use ottla_wire::messages::create_partitions_request::CreatePartitionsTopic;
-use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use ottla_wire::messages::delete_topics_request::DeleteTopicState;
-use ottla_wire::messages::{CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-
-/// How long a broker may take to carry out a change, in milliseconds.
-const CHANGE_TIMEOUT: i32 = 30_000;
-/// The number that stands for the default of the broker.
-pub(crate) const BROKER_DEFAULT: i16 = -1;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// List, create, describe, alter and delete topics.
 #[derive(Args)]
@@ -176,63 +168,64 @@ fn copies(topic: &TopicMetadata) -> usize {
 
 impl Create {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
-        let config = |(name, value): &(String, String)| CreatableTopicConfig {
-            name: name.as_str().into(),
-            value: Some(value.as_str().into()),
-            ..Default::default()
-        };
-        let create_one = async |name: &str| {
-            let topic = CreatableTopic {
-                name: name.into(),
-                num_partitions: self.partitions.unwrap_or(BROKER_DEFAULT.into()),
-                replication_factor: self.replication_factor.unwrap_or(BROKER_DEFAULT),
-                configs: self.config.iter().map(config).collect(),
-                ..Default::default()
-            };
-            let keys = self.config.iter().map(|(key, _)| key);
-            let created = create(client, topic, self.if_not_exists).await;
-            let created = created.map_err(|failure| Resource::Topic(name).suggest_key(failure, keys))?;
-            Resource::Topic(name).warn_after_change(client, &self.config).await;
-            Ok((created, if created { "created" } else { "already exists" }))
-        };
-        change_each(&self.names, "created", create_one, json, out).await
+        // A broker refuses a request that has a name twice.
+        let mut seen = BTreeSet::new();
+        let names = Vec::from_iter(self.names.iter().filter(|name| seen.insert(*name)).cloned());
+        let topics = Vec::from_iter(names.iter().map(|name| NewTopic {
+            name: name.clone(),
+            partitions: self.partitions,
+            replication_factor: self.replication_factor,
+            config: self.config.clone(),
+        }));
+        let mut outcomes = topic_requests::create(client, &topics, false).await;
+        let is_tolerated = |code| self.if_not_exists && code == Some(ErrorCode::TOPIC_ALREADY_EXISTS);
+        let tolerated = outcomes.refusals.extract_if(.., |refusal| is_tolerated(refusal.failure.code()));
+        let existing = BTreeSet::from_iter(tolerated.filter_map(|refusal| refusal.topic));
+        configs::warn_after_topic_changes(client, &outcomes.changed, &self.config).await;
+        let lines = names.iter().filter_map(|name| match outcomes.changed.contains(name) {
+            true => Some((name, true, "created")),
+            false => existing.contains(name).then_some((name, false, "already exists")),
+        });
+        let printed = print_changes(lines, "created", json, out);
+        first_failure(outcomes, self.config.iter().map(|(key, _)| key)).and(printed)
     }
 }
 
-/// Applies `change` to each topic, stopping at the first failure, and reports the completed ones. `change` returns
-/// whether it changed the topic, for the JSON field `key`, and a description for text output.
-async fn change_each(
-    names: &[String],
+/// Each line has a topic, whether it was changed, for the JSON field `key`, and a description for text output.
+fn print_changes<'a>(
+    mut lines: impl Iterator<Item = (&'a String, bool, &'static str)>,
     key: &str,
-    change: impl AsyncFn(&str) -> Result<(bool, &'static str), Failure>,
     json: bool,
     out: &mut Out,
 ) -> Result<(), Failure> {
-    let mut outcomes = Vec::new();
-    let mut result = Ok(());
-    for name in names {
-        match change(name).await {
-            Ok(outcome) => outcomes.push((name, outcome)),
-            Err(failure) => {
-                result = Err(failure);
-                break;
-            }
-        }
+    match json {
+        true => out.json(&lines.map(|(name, changed, _)| json!({ "name": name, key: changed })).collect())?,
+        false => lines.try_for_each(|(name, _, text)| out.line(format!("topic {name} {text}")))?,
     }
-    let printed = match json {
-        true => out.json(
-            &outcomes.iter().map(|(name, (changed, _))| json!({ "name": name, key: changed })).collect(),
-        ),
-        false => outcomes.iter().try_for_each(|(name, (_, text))| out.line(format!("topic {name} {text}"))),
-    };
-    result.and(printed.map_err(Failure::from))
+    Ok(())
+}
+
+/// Fails if a topic was refused. `keys` are the configuration keys of the change, which may have a typo.
+fn first_failure<'a>(outcomes: Outcomes, keys: impl Iterator<Item = &'a String>) -> Result<(), Failure> {
+    let mut refusals = outcomes.refusals.into_iter();
+    let Some(first) = refusals.next() else { return Ok(()) };
+    let failure = Resource::Topic(&first.topic.unwrap_or_default()).suggest_key(first.failure, keys);
+    Err(match refusals.len() {
+        0 => failure,
+        others => {
+            failure.also(&format!("The same command has failed for {}.", counted(others, "other topic")))
+        }
+    })
 }
 
 impl Describe {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let mut objects = Vec::new();
-        for (index, topic) in self.selection.resolve(client).await?.iter().enumerate() {
-            let mut settings = Resource::Topic(&topic.name).describe(client).await?;
+        let topics = self.selection.resolve(client).await?;
+        let resources = topics.iter().map(|topic| Resource::Topic(&topic.name));
+        let described_topics = configs::describe_all(client, resources).await.into_values();
+        for (index, (topic, settings)) in topics.iter().zip(described_topics).enumerate() {
+            let mut settings = settings?;
             Resource::Topic(&topic.name).warn_of(&settings);
             settings.retain(|setting| self.all || setting.source == "topic");
             if json {
@@ -299,69 +292,48 @@ impl Delete {
             true => self.selection.existing(client).await?,
             false => self.selection.resolve(client).await?,
         };
-        let delete_one = async |name: &str| match self.dry_run {
-            true => Ok((false, "would be deleted")),
-            false => delete(client, name).await.map(|()| (true, "deleted")),
-        };
-        change_each(&lookup::names(&topics), "deleted", delete_one, json, out).await
+        let names = lookup::names(&topics);
+        if self.dry_run {
+            return print_changes(
+                names.iter().map(|name| (name, false, "would be deleted")),
+                "deleted",
+                json,
+                out,
+            );
+        }
+        let outcomes = topic_requests::delete(client, &names).await;
+        let printed =
+            print_changes(outcomes.changed.iter().map(|name| (name, true, "deleted")), "deleted", json, out);
+        first_failure(outcomes, std::iter::empty()).and(printed)
     }
 }
 
 impl Alter {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let Changes { partitions, config, delete_config } = &self.changes;
-        let alter_one = async |name: &str| {
-            // Alter the configuration first, so that a bad key fails before partitions are irreversibly added.
-            if !config.is_empty() || !delete_config.is_empty() {
-                Resource::Topic(name).check_deletions(client, delete_config).await?;
-                Resource::Topic(name).alter(client, config, delete_config).await?;
-            }
-            if let Some(count) = partitions {
-                grow(client, name, *count).await?;
-            }
-            Ok((true, "altered"))
-        };
         let names = lookup::names(&self.selection.resolve(client).await?);
-        change_each(&names, "altered", alter_one, json, out).await
-    }
-}
-
-async fn grow(client: &Client, name: &str, count: i32) -> Result<(), Failure> {
-    let topic = CreatePartitionsTopic { name: name.into(), count, assignments: None, ..Default::default() };
-    let request =
-        CreatePartitionsRequest { topics: vec![topic], timeout_ms: CHANGE_TIMEOUT, ..Default::default() };
-    for result in &client.call(Node::Any, request).await?.results {
-        refused(result.error_code, "CreatePartitions", || quoted(name), result.error_message.as_deref())?;
-    }
-    Ok(())
-}
-
-/// Creates a topic. False if it exists already and `tolerate` is set.
-pub(crate) async fn create(client: &Client, topic: CreatableTopic, tolerate: bool) -> Result<bool, Failure> {
-    let name = topic.name.to_string();
-    let request =
-        CreateTopicsRequest { topics: vec![topic], timeout_ms: CHANGE_TIMEOUT, ..Default::default() };
-    let answer = client.call(Node::Any, request).await?;
-    for result in &answer.topics {
-        if ErrorCode(result.error_code) == ErrorCode::TOPIC_ALREADY_EXISTS && tolerate {
-            return Ok(false);
+        let set = config.iter().map(|(key, value)| (key.clone(), Some(value.clone())));
+        let changes =
+            SettingChanges::from_iter(set.chain(delete_config.iter().map(|key| (key.clone(), None))));
+        let mut outcomes = Outcomes { changed: names.iter().cloned().collect(), refusals: Vec::new() };
+        // Alter the configuration first, so that a bad key fails before partitions are irreversibly added.
+        if let Some(first) = names.first().filter(|_| !changes.is_empty()) {
+            // All topics have the same keys.
+            Resource::Topic(first).check_deletions(client, delete_config).await?;
+            let topics = Vec::from_iter(names.iter().map(|name| (name.clone(), changes.clone())));
+            outcomes = topic_requests::alter(client, &topics, false).await;
+            configs::warn_after_topic_changes(client, &outcomes.changed, config).await;
         }
-        let message = result.error_message.as_deref();
-        refused(result.error_code, "CreateTopics", || quoted(&name), message)?;
+        if let Some(count) = partitions {
+            let topics = Vec::from_iter(outcomes.changed.into_iter().map(|name| (name, *count)));
+            let grown = topic_requests::grow(client, &topics, false).await;
+            outcomes.changed = grown.changed;
+            outcomes.refusals.extend(grown.refusals);
+        }
+        let printed =
+            print_changes(outcomes.changed.iter().map(|name| (name, true, "altered")), "altered", json, out);
+        first_failure(outcomes, changes.iter().map(|(key, _)| key)).and(printed)
     }
-    Ok(true)
-}
-
-/// Deletes a topic.
-pub(crate) async fn delete(client: &Client, name: &str) -> Result<(), Failure> {
-    let topic = DeleteTopicState { name: Some(name.into()), ..Default::default() };
-    let request =
-        DeleteTopicsRequest { topics: vec![topic], timeout_ms: CHANGE_TIMEOUT, ..Default::default() };
-    let answer = client.call(Node::Any, request).await?;
-    for result in &answer.responses {
-        refused(result.error_code, "DeleteTopics", || quoted(name), result.error_message.as_deref())?;
-    }
-    Ok(())
 }
 
 fn quoted(topic: &str) -> String {

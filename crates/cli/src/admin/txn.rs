@@ -1,6 +1,7 @@
 //! `ottla txn`: shows transactions and producers, and ends hanging transactions.
 
 mod open;
+mod requests;
 mod story;
 
 pub(super) use open::ongoing;
@@ -13,17 +14,15 @@ use crate::output::advice::last_argument;
 use crate::output::out::{Out, numbers};
 use crate::output::terminal::say;
 use clap::{Args, Subcommand};
-use ottla_client::{Client, Coordinator, Producer, ProducerOptions};
+use ottla_client::{Client, Producer, ProducerOptions, TopicPartition, all_ok, only};
 use ottla_doctor::TransactionStory;
 use ottla_wire::ErrorCode;
-use ottla_wire::messages::describe_producers_request::TopicRequest;
 use ottla_wire::messages::describe_producers_response::ProducerState;
 use ottla_wire::messages::describe_transactions_response::TransactionState as DescribedTransaction;
 use ottla_wire::messages::list_transactions_response::TransactionState as ListedTransaction;
 use ottla_wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use ottla_wire::messages::{
-    DescribeProducersRequest, DescribeTransactionsRequest, ListTransactionsRequest, WriteTxnMarkersRequest,
-};
+use ottla_wire::messages::{ListTransactionsRequest, WriteTxnMarkersRequest};
+use requests::{DescribeProducers, DescribeTransactions};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -149,12 +148,8 @@ impl List {
 /// The transactional ids in these states, or all, sorted.
 async fn list(client: &Client, states: &[&str]) -> Result<Vec<ListedTransaction>, Failure> {
     let mut found: Vec<ListedTransaction> = Vec::new();
-    for node in client.brokers().await? {
-        let request = ListTransactionsRequest {
-            state_filters: states.iter().map(|state| (*state).into()).collect(),
-            ..Default::default()
-        };
-        let answer = client.call(node, request).await?;
+    let state_filters = states.iter().map(|state| (*state).into()).collect();
+    for answer in client.call_all(ListTransactionsRequest { state_filters, ..Default::default() }).await? {
         refused(answer.error_code, "ListTransactions", || "all transactional ids".to_owned(), None)?;
         if let Some(unknown) = answer.unknown_state_filters.first() {
             return Err(Failure::new(format!(
@@ -170,18 +165,12 @@ async fn list(client: &Client, states: &[&str]) -> Result<Vec<ListedTransaction>
 }
 
 async fn describe(client: &Client, id: &str) -> Result<DescribedTransaction, Failure> {
-    let node = client.coordinator(Coordinator::Transaction, id).await?;
-    let request = DescribeTransactionsRequest { transactional_ids: vec![id.into()], ..Default::default() };
-    let answer = client.call(node, request).await?;
-    let Some(found) = answer.transaction_states.into_iter().next() else {
-        return Err(Failure::new(format!("the broker returned no description for transactional id {id:?}")));
-    };
-    match refused(found.error_code, "DescribeTransactions", || format!("transactional id {id:?}"), None) {
+    match only(client.call_batch(&DescribeTransactions, [id.to_owned()]).await).map_err(Failure::from) {
         Err(failure) if failure.code() == Some(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND) => {
             let known = list(client, &[]).await.unwrap_or_default();
             Err(failure.suggest(id, known.iter().map(|txn| &*txn.transactional_id)))
         }
-        result => result.map(|()| found),
+        result => result,
     }
 }
 
@@ -221,9 +210,8 @@ fn show(
 async fn producers(client: &Client, topic: &str, json: bool, out: &mut Out) -> Result<(), Failure> {
     let known = lookup::topic(client, topic).await?;
     let mut rows: Vec<(i32, ProducerState)> = Vec::new();
-    for partition in known.partitions.keys() {
-        let states = active_producers(client, topic, *partition).await?;
-        rows.extend(states.into_iter().map(|state| (*partition, state)));
+    for (at, states) in all_ok(client.call_batch(&DescribeProducers, known.all_partitions()).await)? {
+        rows.extend(states.into_iter().map(|state| (at.partition, state)));
     }
     if json {
         let rows = rows.iter().map(|(partition, state)| {
@@ -254,29 +242,12 @@ async fn producers(client: &Client, topic: &str, json: bool, out: &mut Out) -> R
     Ok(out.table(&headings, &rows.collect::<Vec<_>>())?)
 }
 
-async fn active_producers(
-    client: &Client,
-    topic: &str,
-    partition: i32,
-) -> Result<Vec<ProducerState>, Failure> {
-    let node = lookup::topic(client, topic).await?.leader(partition)?;
-    let wanted =
-        TopicRequest { name: topic.into(), partition_indexes: [partition].into(), ..Default::default() };
-    let request = DescribeProducersRequest { topics: vec![wanted], ..Default::default() };
-    let answer = client.call(node, request).await?;
-    let mut states = Vec::new();
-    for found in answer.topics.into_iter().flat_map(|topic| topic.partitions) {
-        let about = || format!("partition {partition} of topic {topic:?}");
-        refused(found.error_code, "DescribeProducers", about, found.error_message.as_deref())?;
-        states.extend(found.active_producers);
-    }
-    Ok(states)
-}
-
 impl Abort {
     async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let Abort { topic, partition, start_offset } = &self;
-        let states = active_producers(client, topic, *partition).await?;
+        lookup::topic(client, topic).await?.leader(*partition)?;
+        let states =
+            only(client.call_batch(&DescribeProducers, [TopicPartition::new(topic, *partition)]).await)?;
         let hanging = states.iter().find(|state| state.current_txn_start_offset == *start_offset);
         let Some(hanging) = hanging.filter(|state| state.current_txn_start_offset >= 0) else {
             let what = format!(

@@ -3,10 +3,11 @@
 use crate::failure::Failure;
 use crate::output::out::counted;
 use clap::Args;
-use ottla_client::{Client, ClientError, Topic};
+use ottla_client::{Client, ClientError, Topic, TopicPartition};
 use ottla_pattern::{Alphabet, JavaPattern, Re2Pattern};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 #[derive(Args)]
 pub(crate) struct TopicSelection {
@@ -51,7 +52,8 @@ impl TopicSelection {
             let patterns = self.topics.iter().map(|text| whole_match(text)).collect::<Result<Vec<_>, _>>()?;
             topics.retain(|topic| !topic.internal && patterns.iter().any(|pattern| pattern(&topic.name)));
         } else {
-            topics.retain(|topic| self.topics.contains(&topic.name));
+            let names = BTreeSet::from_iter(&self.topics);
+            topics.retain(|topic| names.contains(&topic.name));
         }
         Ok(topics)
     }
@@ -88,6 +90,15 @@ impl PartitionFlag {
             .filter(|number| !self.is_set() || self.partition.contains(number))
             .collect())
     }
+
+    /// The same for each of the topics.
+    pub(crate) fn resolve_all(&self, topics: &[Topic]) -> Result<Vec<TopicPartition>, Failure> {
+        let mut partitions = Vec::new();
+        for topic in topics {
+            partitions.extend(TopicPartition::list(&topic.name, self.resolve(topic)?));
+        }
+        Ok(partitions)
+    }
 }
 
 /// The named topics, or all if there is no name, sorted.
@@ -96,8 +107,11 @@ pub(crate) async fn topics_or_all(client: &Client, names: &[String]) -> Result<V
         return Ok(client.topics().await?);
     }
     let mut topics = Vec::new();
-    for name in BTreeSet::from_iter(names) {
-        topics.push(topic(client, name).await?);
+    for (name, found) in client.shared_topics(names.to_vec(), false).await {
+        match found {
+            Ok(topic) => topics.push(Arc::unwrap_or_clone(topic)),
+            Err(error) => return Err(suggest_topic(client, &name, error).await),
+        }
     }
     Ok(topics)
 }

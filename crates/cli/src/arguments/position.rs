@@ -5,7 +5,8 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use ottla_admin::times::{TIME_FORMS, as_recent_time, parse_time_at, time_at, without_zone};
-use ottla_client::{Client, Isolation, Start};
+use ottla_client::{Client, Isolation, Start, TopicPartition, all_ok};
+use std::collections::BTreeMap;
 use std::str::FromStr;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,12 +21,13 @@ pub(crate) enum Position {
 /// A position in one partition, and the bounds of that partition.
 #[derive(Clone, Copy)]
 pub(crate) struct PartitionOffset {
-    pub(crate) partition: i32,
     /// An offset that the user gave may be outside of the bounds.
     pub(crate) offset: i64,
     pub(crate) earliest: i64,
     pub(crate) end: i64,
 }
+
+pub(crate) type PartitionOffsets = BTreeMap<TopicPartition, PartitionOffset>;
 
 impl PartitionOffset {
     pub(crate) fn clamped(self) -> i64 {
@@ -58,47 +60,49 @@ impl FromStr for Position {
 impl Position {
     pub(crate) const END: Position = Position::Query(Start::Latest);
 
-    /// This position in each of the partitions, in their order. A time after the last record is the end.
+    /// This position in each of the partitions, sorted. A time after the last record is the end.
     pub(crate) async fn resolve(
         self,
         client: &Client,
-        topic: &str,
-        partitions: &[i32],
+        partitions: &[TopicPartition],
         isolation: Isolation,
-    ) -> Result<Vec<PartitionOffset>, Failure> {
-        let query = |start| client.start_offsets(topic, partitions, start, isolation);
+    ) -> Result<PartitionOffsets, Failure> {
+        let query = async |start| all_ok(client.offsets(partitions, start, isolation).await);
         let by_time = match self {
             Position::Query(time @ Start::Time(_)) => query(time).await?,
-            _ => Default::default(),
+            _ => BTreeMap::new(),
         };
         let beginnings = query(Start::Earliest).await?;
         let ends = query(Start::Latest).await?;
-        // rpk takes such a number for a time. As an offset it would skip to the end.
-        if let Position::Offset(offset) = self
-            && let Some((unit, millis)) = as_recent_time(offset)
-            && ends.values().all(|end| offset > *end)
-        {
-            return Err(Failure::usage(format!(
-                "offset {offset} is past the end of topic {topic:?} and looks like a time in {unit}"
-            ))
-            .remedy(format!("Write that time as @{millis}.")));
-        }
-        let resolve = |partition: &i32| {
-            let earliest = *beginnings.get(partition)?;
-            let end = *ends.get(partition)?;
+        self.check_is_no_time(&ends)?;
+        let resolve = |(at, end): (TopicPartition, i64)| {
+            let earliest = beginnings[&at];
             let offset = match self {
                 Position::Query(Start::Earliest) => earliest,
                 Position::Query(Start::Latest) => end,
-                Position::Query(Start::Time(_)) => *by_time.get(partition)?,
+                Position::Query(Start::Time(_)) => by_time[&at],
                 Position::Offset(offset) => offset,
                 Position::BeforeEnd(count) => end.saturating_sub_unsigned(count).max(earliest),
             };
-            Some(PartitionOffset { partition: *partition, offset, earliest, end })
+            (at, PartitionOffset { offset, earliest, end })
         };
-        let offsets: Option<Vec<_>> = partitions.iter().map(resolve).collect();
-        offsets.ok_or_else(|| {
-            Failure::new(format!("the broker omitted the offsets of a partition of topic {topic:?}"))
-        })
+        Ok(ends.into_iter().map(resolve).collect())
+    }
+
+    /// rpk takes a large number for a time. As an offset, it would skip to the end.
+    fn check_is_no_time(self, ends: &BTreeMap<TopicPartition, i64>) -> Result<(), Failure> {
+        let Position::Offset(offset) = self else { return Ok(()) };
+        let Some((unit, millis)) = as_recent_time(offset) else { return Ok(()) };
+        let ends = Vec::from_iter(ends);
+        let mut topics = ends.chunk_by(|(a, _), (b, _)| a.topic == b.topic);
+        let Some(passed) = topics.find(|ends| ends.iter().all(|(_, end)| offset > **end)) else {
+            return Ok(());
+        };
+        let topic = &passed[0].0.topic;
+        Err(Failure::usage(format!(
+            "offset {offset} is past the end of topic {topic:?} and looks like a time in {unit}"
+        ))
+        .remedy(format!("Write that time as @{millis}.")))
     }
 }
 

@@ -1,10 +1,11 @@
 //! The flags of TLS and SASL that commands for a cluster share. They become the properties that Kafka's clients take.
 
+use crate::arguments::bounded;
 use crate::failure::Failure;
 use crate::output::terminal::say;
 use clap::Args;
 use ottla_client::{Properties, Security};
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
@@ -148,7 +149,7 @@ pub(crate) fn read_password(path: &Path) -> Result<String, Failure> {
 }
 
 pub(crate) fn read_bytes(path: &Path) -> Result<Vec<u8>, Failure> {
-    fs::read(path).map_err(|error| unreadable(path, &error))
+    bounded::read_file(path, bounded::SMALL_FILE_MIB).map_err(|error| unreadable(path, &error))
 }
 
 fn unreadable(path: &Path, error: &std::io::Error) -> Failure {

@@ -3,10 +3,10 @@
 
 use super::grants::Grants;
 use super::target::Target;
-use super::topics::requests::{self, NewTopic};
 use crate::arguments::position::now_ms;
 use crate::connection::channel::Channel;
 use crate::failure::{Failure, refused};
+use crate::topic_requests::{self, NewTopic};
 use ottla_broker::{Context, DirectError};
 use ottla_core::partitions::Isolation;
 use ottla_wire::batch::{BatchBuilder, NewRecord};
@@ -38,7 +38,7 @@ pub(super) async fn store(grants: &Grants, target: &Target) -> Result<(), Failur
     let config = [("cleanup.policy", "compact"), ("max.message.bytes", MAX_RECORD_BYTES)];
     let config = config.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
     let topic = NewTopic { name: TOPIC.to_owned(), partitions: Some(1), replication_factor: None, config };
-    if let Err(refusal) = requests::create(target, &[topic], false).await
+    if let Err(refusal) = topic_requests::create(target, &[topic], false).await.check()
         && refusal.failure.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS)
     {
         return Err(refusal.into());

@@ -1,6 +1,5 @@
 //! Declared topics: their partitions and their settings.
 
-pub(crate) mod requests;
 mod settings;
 
 use super::diff::{Action, Change, Diff, Kind};
@@ -8,10 +7,10 @@ use super::target::Target;
 use super::yaml::{Declared, Place, Table, declare};
 use crate::failure::Failure;
 use crate::output::out::counted;
+use crate::topic_requests::{self, LiveSettings, NewTopic, Refusal, SettingChanges};
 use ottla_core::config::TOPIC_KEYS;
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::MetadataResponse;
-use requests::{LiveSettings, NewTopic, Refusal, SettingChanges};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use serde_saphyr::Spanned;
@@ -79,7 +78,7 @@ impl TopicPlan {
         let live = partition_counts(metadata);
         let existing =
             Vec::from_iter(declared.keys().map(String::as_str).filter(|name| live.contains_key(name)));
-        let settings = requests::describe(target, &existing).await?;
+        let settings = topic_requests::describe(target, &existing).await?;
         let mut plan = TopicPlan::default();
         for (name, topic) in declared {
             match live.get(name.as_str()).zip(settings.get(name)) {
@@ -162,9 +161,9 @@ impl TopicPlan {
     }
 
     async fn send_changes(&self, target: &Target, validate_only: bool) -> Result<(), Refusal> {
-        requests::create(target, &self.created, validate_only).await?;
-        requests::alter(target, &self.altered, validate_only).await?;
-        requests::grow(target, &self.grown, validate_only).await
+        topic_requests::create(target, &self.created, validate_only).await.check()?;
+        topic_requests::alter(target, &self.altered, validate_only).await.check()?;
+        topic_requests::grow(target, &self.grown, validate_only).await.check()
     }
 
     pub(super) async fn create_and_update(&self, target: &Target) -> Result<(), Failure> {
@@ -172,7 +171,7 @@ impl TopicPlan {
     }
 
     pub(super) async fn remove(&self, target: &Target) -> Result<(), Failure> {
-        Ok(requests::delete(target, &self.deleted).await?)
+        Ok(topic_requests::delete(target, &self.deleted).await.check()?)
     }
 }
 
@@ -205,7 +204,7 @@ fn is_managed_elsewhere(name: &str) -> bool {
 pub(super) async fn entries(target: &Target, metadata: &MetadataResponse) -> Result<Vec<Value>, Failure> {
     let mut topics = partition_counts(metadata);
     topics.retain(|name, _| !is_managed_elsewhere(name));
-    let settings = requests::describe(target, &Vec::from_iter(topics.keys().copied())).await?;
+    let settings = topic_requests::describe(target, &Vec::from_iter(topics.keys().copied())).await?;
     let entries = settings.into_iter().map(|(name, settings)| {
         let own = BTreeMap::from_iter(
             settings.into_iter().filter(|(_, one)| one.is_own).map(|(key, one)| (key, one.value)),

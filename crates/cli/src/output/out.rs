@@ -10,6 +10,9 @@ use std::env;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use unicode_width::UnicodeWidthStr;
 
+/// What a pipe holds on Linux.
+const BUFFER_BYTES: usize = 64 << 10;
+
 /// The flags that choose between text and JSON.
 #[derive(Args)]
 pub(crate) struct OutputFlags {
@@ -82,7 +85,12 @@ impl Write for Destination {
 
 impl Out {
     pub(crate) fn stdout() -> Out {
-        Out { to: BufWriter::new(Destination { reports_closing: false, is_closed: false }) }
+        Out {
+            to: BufWriter::with_capacity(
+                BUFFER_BYTES,
+                Destination { reports_closing: false, is_closed: false },
+            ),
+        }
     }
 
     /// Makes printing fail when the reader has closed the output, which ends the command without a message. This is for

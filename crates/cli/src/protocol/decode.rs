@@ -6,6 +6,7 @@ use super::schemas::{SchemaFiles, find};
 use super::tap::filter::{Filter, Filters};
 use super::tap::inspect::Inspector;
 use super::tap::print::FramePrinter;
+use crate::arguments::bounded;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
 use crate::output::terminal::say;
@@ -108,8 +109,8 @@ impl Decode {
         if is_capture(&head) {
             return self.capture(&schemas, &mut head.chain(from), out)?.outcome();
         }
-        from.read_to_end(&mut head).map_err(cannot_read)?;
-        self.bytes(&schemas, &head.into(), out)?.outcome()
+        let bytes = bounded::read(head.chain(from), bounded::FRAMES_MIB).map_err(cannot_read)?;
+        self.bytes(&schemas, &bytes.into(), out)?.outcome()
     }
 
     /// The input, and its name for messages.

@@ -1,6 +1,7 @@
 //! `ottla encode`: encodes JSON to a frame.
 
 use super::schemas::{SchemaFiles, find};
+use crate::arguments::bounded;
 use crate::failure::Failure;
 use crate::output::out::Out;
 use base64::Engine;
@@ -14,7 +15,7 @@ use ottla_microscope::page::highest_version;
 use ottla_wire::ApiInfo;
 use ottla_wire::tables::{Direction, MessageTable};
 use serde_json::Value;
-use std::io::{self, Read};
+use std::io;
 
 /// Encode JSON from standard input into the frame that a client or broker would send.
 ///
@@ -66,9 +67,7 @@ impl Encode {
     pub(crate) fn run(self, out: &mut Out) -> Result<(), Failure> {
         let schemas = self.schemas.read()?;
         let subject = find(&schemas, &self.name)?;
-        let mut input = Vec::new();
-        io::stdin()
-            .read_to_end(&mut input)
+        let input = bounded::read(io::stdin(), bounded::FRAMES_MIB)
             .map_err(|error| Failure::new(format!("cannot read standard input: {error}")))?;
         let text =
             ottla_text::decode("standard input", &input).map_err(|error| Failure::new(error.to_string()))?;

@@ -1,5 +1,6 @@
 //! `--schemas`: files, folders and jars with the schemas of another Kafka version.
 
+use crate::arguments::bounded;
 use crate::failure::Failure;
 use clap::Args;
 use ottla_microscope::names::{self, Subject};
@@ -57,7 +58,8 @@ fn ends_with(path: &Path, ending: &str) -> bool {
 fn add(path: &Path, texts: &mut Texts) -> io::Result<()> {
     let name = path.display().to_string();
     // Only comments and descriptions have other characters than ASCII.
-    let text = ottla_text::decode_lossy(&name, &fs::read(path)?).map_err(io::Error::other)?;
+    let text = ottla_text::decode_lossy(&name, &bounded::read_file(path, bounded::SMALL_FILE_MIB)?)
+        .map_err(io::Error::other)?;
     texts.push((name, text));
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 mod console_flags;
 mod held_back;
-mod range;
+mod last;
 
 use super::filter::RecordFilter;
 use super::format::{self, Pattern, Rendering};
@@ -20,9 +20,10 @@ use crate::registry::locator::RegistryFlags;
 use crate::signals::stop_signal;
 use clap::{Args, ValueEnum};
 use console_flags::{ConsoleFlags, ConsoleFormat};
-use held_back::Partitions;
-use ottla_client::{Client, ConsumedRecord, GroupConsumer, GroupOffset, GroupOptions, Isolation, Topic};
-use range::RangeReader;
+use ottla_client::{
+    Client, ConsumedRecord, Consumer, GroupConsumer, GroupOffset, GroupOptions, Isolation, Topic,
+    TopicPartition,
+};
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};
@@ -118,7 +119,7 @@ enum IsolationLevel {
 /// A consumer without or with a group.
 enum Reader {
     /// A consumer without a group, and the partitions that it reads to the end.
-    Alone(RangeReader, Partitions),
+    Alone(Consumer, Vec<TopicPartition>),
     Member(GroupConsumer),
 }
 
@@ -209,27 +210,24 @@ impl Consume {
         selector: &mut Selector<'_>,
     ) -> Result<Reader, Failure> {
         let isolation = self.isolation();
-        let mut reader = RangeReader::new(client, isolation);
-        let mut scanner = RangeReader::new(client, isolation);
-        let mut to_end = Partitions::new();
-        for topic in topics {
-            let name = &topic.name;
-            let partitions = self.partitions.resolve(topic)?;
-            let resolve = async |at: Position| at.resolve(client, name, &partitions, isolation).await;
-            let ends = resolve(self.until.unwrap_or(Position::END)).await?;
-            for (from, until) in resolve(self.from).await?.into_iter().zip(ends) {
-                let mut start = from.offset;
-                let end = until.clamped();
-                if let Some(count) = self.last {
-                    start = scanner.find_last(name, from.partition, start..end, count, selector).await?;
-                }
-                reader.add(name, from.partition, start, self.until.map(|_| end));
-                if until.offset >= until.end {
-                    to_end.entry(name.clone()).or_default().push(from.partition);
-                }
+        let partitions = self.partitions.resolve_all(topics)?;
+        let ends = self.until.unwrap_or(Position::END).resolve(client, &partitions, isolation).await?;
+        let starts = self.from.resolve(client, &partitions, isolation).await?;
+        let mut ranges = BTreeMap::from_iter(
+            ends.iter().map(|(at, until)| (at.clone(), starts[at].offset..until.clamped())),
+        );
+        if let Some(count) = self.last {
+            last::keep_last(Consumer::new(client, isolation), &mut ranges, count, selector).await?;
+        }
+        let mut consumer = Consumer::new(client, isolation);
+        for (at, range) in ranges {
+            match self.until {
+                Some(_) => consumer.assign_range(at, range),
+                None => consumer.assign(&at.topic, at.partition, range.start),
             }
         }
-        Ok(Reader::Alone(reader, to_end))
+        let to_end = ends.into_iter().filter(|(_, until)| until.offset >= until.end).map(|(at, _)| at);
+        Ok(Reader::Alone(consumer, to_end.collect()))
     }
 
     async fn read(
@@ -248,7 +246,7 @@ impl Consume {
         let mut remaining = self.count.unwrap_or(usize::MAX);
         while remaining > 0 {
             let records = match reader {
-                Reader::Alone(ranges, _) => ranges.poll(wait).await?,
+                Reader::Alone(consumer, _) => consumer.poll(wait).await?,
                 Reader::Member(member) => member.poll(wait).await?,
             };
             let mut handled = 0;
@@ -263,7 +261,7 @@ impl Consume {
             }
             out.flush()?;
             let at_end = match reader {
-                Reader::Alone(ranges, _) => ranges.at_end(),
+                Reader::Alone(consumer, _) => consumer.at_end(),
                 Reader::Member(member) => {
                     if handled == records.len() {
                         member.commit().await?;
@@ -289,17 +287,13 @@ impl Consume {
 
     /// Says why no more records arrive.
     async fn announce_end(&self, client: &Client, reader: &Reader, ends: bool) {
-        let mut partitions = Partitions::new();
-        match reader {
-            _ if self.isolation == IsolationLevel::ReadUncommitted => {}
-            Reader::Alone(_, to_end) => partitions.clone_from(to_end),
+        let partitions = match reader {
+            _ if self.isolation == IsolationLevel::ReadUncommitted => Vec::new(),
+            Reader::Alone(_, to_end) => to_end.clone(),
             Reader::Member(member) => {
-                member
-                    .positions()
-                    .into_iter()
-                    .for_each(|at| partitions.entry(at.topic).or_default().push(at.partition));
+                member.positions().iter().map(|at| TopicPartition::new(&at.topic, at.partition)).collect()
             }
-        }
+        };
         // The records have already been printed, so failing to produce this hint does not fail the command.
         match held_back::describe(client, &partitions).await {
             Ok(Some(sentence)) => say(sentence),

@@ -5,16 +5,16 @@ use crate::output::terminal::say;
 use crate::registry::decoder::{DecodedRecord, RecordPart};
 use bytes::Bytes;
 use clap::Args;
-use ottla_admin::filter::Filter;
+use ottla_admin::filter::{Documents, Filter};
 use ottla_client::ConsumedRecord;
 use ottla_text::unescape_json;
-use regex_lite::Regex;
+use regex::Regex;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 #[derive(Args)]
 pub(super) struct RecordFilter {
-    /// Only include records whose value contains a match; start with (?i) to ignore ASCII case.
+    /// Only include records whose value contains a match; start with (?i) to ignore case.
     #[arg(long, value_name = "REGEX", help_heading = "Filters")]
     grep: Vec<Regex>,
     /// Only include records whose key contains a match.
@@ -47,7 +47,7 @@ impl RecordFilter {
         if keys.is_empty() {
             return Ok(());
         }
-        let keys = Vec::from_iter(keys.iter().map(|key| regex_lite::escape(key))).join("|");
+        let keys = Vec::from_iter(keys.iter().map(|key| regex::escape(key))).join("|");
         let pattern = Regex::new(&format!("^(?:{keys}|\"(?:{keys})\")$"));
         self.grep_key.push(pattern.map_err(|error| Failure::usage(format!("too many keys: {error}")))?);
         Ok(())
@@ -79,15 +79,16 @@ impl RecordFilter {
         if views.is_empty() {
             views.extend(record.value.as_deref());
         }
+        let documents = Documents::new(&views);
         let mut unseen = self.unseen_paths.borrow_mut();
         let all_paths = || self.fields.iter().flat_map(Filter::paths).map(str::to_owned).collect();
         let unseen = unseen.get_or_insert_with(all_paths);
         if !unseen.is_empty() {
-            for path in self.fields.iter().flat_map(|filter| filter.paths_in(&views)) {
+            for path in self.fields.iter().flat_map(|filter| filter.paths_in(&documents)) {
                 unseen.remove(path);
             }
         }
-        self.fields.iter().all(|filter| filter.matches(&views))
+        self.fields.iter().all(|filter| filter.matches(&documents))
     }
 
     /// Warns once about each path that has not appeared in any record so far.

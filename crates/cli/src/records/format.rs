@@ -179,10 +179,17 @@ impl Pattern {
         let key = record.key.as_deref();
         let value = record.value.as_deref();
         let size = |bytes: Option<&[u8]>| bytes.map_or("-1".to_owned(), |bytes| bytes.len().to_string());
-        let mut out = Vec::new();
+        let mut out = Vec::with_capacity(value.map_or(0, <[u8]>::len) + 1);
         for part in &self.0 {
-            out.extend(match part {
-                Part::Text(text) => text.clone(),
+            let bytes = match part {
+                Part::Text(text) => {
+                    out.extend_from_slice(text);
+                    continue;
+                }
+                Part::Value if rendering.is_verbatim(decoded) => {
+                    out.extend_from_slice(value.unwrap_or_default());
+                    continue;
+                }
                 Part::Topic => rendering.escape(record.topic.as_bytes().to_vec()),
                 Part::Partition => record.partition.to_string().into(),
                 Part::Offset => record.offset.to_string().into(),
@@ -200,13 +207,19 @@ impl Pattern {
                     .part(*part)
                     .map(|part| escape_line(&part.label).as_bytes().to_vec())
                     .unwrap_or_default(),
-            });
+            };
+            out.extend(bytes);
         }
         out
     }
 }
 
 impl Rendering {
+    /// Whether the value is printed as it is.
+    fn is_verbatim(self, decoded: &DecodedRecord) -> bool {
+        !(self.escape || self.hex || self.pretty || self.annotated) && decoded.value.is_none()
+    }
+
     fn encode(self, bytes: Option<&[u8]>) -> Vec<u8> {
         let bytes = bytes.unwrap_or_default();
         if self.hex { HEXLOWER.encode(bytes).into() } else { bytes.to_vec() }

@@ -8,7 +8,7 @@ mod serializer;
 
 use super::format::unescape;
 use crate::arguments::position::{parse_duration_ms, parse_time};
-use crate::arguments::{lookup, name_and_value};
+use crate::arguments::{bounded, lookup, name_and_value};
 use crate::connection::Connect;
 use crate::failure::Failure;
 use crate::output::out::Out;
@@ -28,9 +28,6 @@ use std::ffi::OsString;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 use std::time::Duration;
-
-/// The most records in one call of the producer.
-const RECORDS_AT_ONCE: usize = 5_000;
 
 /// Send each line of standard input, or of the given files, as a record.
 ///
@@ -236,7 +233,8 @@ impl Produce {
         let Some(path) = &self.key_file else {
             return Ok(self.key.clone().map(|key| key.into_encoded_bytes().into()));
         };
-        Ok(Some(std::fs::read(path).map_err(|error| input::unreadable(path.display(), &error))?.into()))
+        let key = bounded::read_file(path, input::LARGEST_CHUNK_MIB);
+        Ok(Some(key.map_err(|error| input::unreadable(path.display(), &error))?.into()))
     }
 
     fn split(&self) -> Split {
@@ -267,8 +265,8 @@ impl Produce {
             input.total_bytes.filter(|_| !prints).map(|total| Progress::bytes("sending", Some(total)));
         let mut chunks = input.spawn();
         let mut batch = Vec::new();
-        while chunks.recv_many(&mut batch, RECORDS_AT_ONCE).await > 0 {
-            let mut records = Vec::new();
+        while chunks.receive(&mut batch).await {
+            let mut records = Vec::with_capacity(batch.len());
             let mut bytes = 0;
             let parsed = batch.drain(..).try_for_each(|chunk| {
                 let Chunk { content, source, number, input_bytes } = chunk?;

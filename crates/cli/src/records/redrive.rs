@@ -1,7 +1,7 @@
 //! `ottla redrive`: sends dead letters back to where they came from.
 
 use super::filter::RecordFilter;
-use super::range_reader::{RangeReader, copy_of};
+use super::range_reader::{RangeReader, RecordAddress, RecordFinder, copy_of};
 use super::selector::Selector;
 use crate::arguments::lookup::{self, PartitionFlag};
 use crate::arguments::position::Position;
@@ -13,11 +13,12 @@ use crate::registry::locator::RegistryFlags;
 use clap::Args;
 use ottla_admin::dead_letter::Origin;
 use ottla_admin::redriven::{RedrivenOffsets, group_of};
-use ottla_client::{Client, ConsumedRecord, Coordinator, Isolation, Producer, ProducerOptions, Record};
-use ottla_wire::{ErrorCode, Versions};
+use ottla_client::{
+    Client, ConsumedRecord, Coordinator, Isolation, Producer, ProducerOptions, Record, Topic, TopicPartition,
+};
+use ottla_wire::Versions;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 /// The progress is stored after this many dead letters, so an interrupted run repeats no more than these.
 const RECORDS_PER_STEP: usize = 100;
@@ -60,7 +61,9 @@ struct RunningRedrive<'a> {
     options: &'a Redrive,
     client: Client,
     selector: Selector<'a>,
-    originals: RangeReader,
+    originals: RecordFinder,
+    /// The targets that have been looked up.
+    topics: BTreeMap<String, Topic>,
     /// None in a dry run.
     producer: Option<Producer>,
     /// By target topic.
@@ -69,8 +72,17 @@ struct RunningRedrive<'a> {
     uncertain: usize,
 }
 
-/// A topic and partition. If the partition is `None`, it is chosen by key.
-type Target = (String, Option<i32>);
+/// A dead letter, and where it goes.
+struct Delivery {
+    letter: ConsumedRecord,
+    topic: String,
+    /// If it is `None`, it is chosen by key.
+    partition: Option<i32>,
+    /// None if the letter goes to another topic, unchanged.
+    origin: Option<Origin>,
+}
+
+type RecordsByTopic = BTreeMap<String, Vec<(Option<i32>, Record)>>;
 
 impl Redrive {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
@@ -80,7 +92,8 @@ impl Redrive {
         let mut running = RunningRedrive {
             options: &self,
             selector: Selector::new(&self.filter, locator, false, |_| false),
-            originals: RangeReader::new(&client),
+            originals: RecordFinder::new(&client),
+            topics: BTreeMap::new(),
             producer: match self.dry_run {
                 true => None,
                 false => Some(Producer::start(client.clone(), ProducerOptions::default()).await?),
@@ -102,36 +115,37 @@ impl Redrive {
 impl RunningRedrive<'_> {
     async fn send_all(&mut self) -> Result<(), Failure> {
         let Redrive { topic, partitions, from, .. } = self.options;
-        let partitions = partitions.resolve(&lookup::topic(&self.client, topic).await?)?;
-        let committed = self.client.committed_so_far(&group_of(topic)).await?;
+        let partitions = partitions.resolve_all(&[lookup::topic(&self.client, topic).await?])?;
+        let committed = self.client.committed_so_far(&group_of(topic)).await?.into_iter();
+        let stored: BTreeMap<i32, String> = committed
+            .filter(|one| one.offset.topic == *topic)
+            .map(|one| (one.offset.partition, one.metadata))
+            .collect();
+        let mut reader = RangeReader::new(&self.client);
         // Capture the end offsets first, because a record that fails again comes back as a new dead letter.
-        for at in from.resolve(&self.client, topic, &partitions, Isolation::ReadCommitted).await? {
-            let stored = committed
-                .iter()
-                .find(|one| one.offset.topic == *topic && one.offset.partition == at.partition);
-            let redriven = RedrivenOffsets::parse(stored.map_or("", |one| &one.metadata));
-            self.send_partition(at.partition, at.clamped()..at.end, &redriven).await?;
+        for (at, from) in from.resolve(&self.client, &partitions, Isolation::ReadCommitted).await? {
+            let redriven = RedrivenOffsets::parse(stored.get(&at.partition).map_or("", String::as_str));
+            reader.seek(&at, from.clamped()..from.end);
+            self.send_partition(&mut reader, at.partition, from.clamped(), &redriven).await?;
         }
         Ok(())
     }
 
     async fn send_partition(
         &mut self,
+        reader: &mut RangeReader,
         partition: i32,
-        offsets: Range<i64>,
+        start: i64,
         earlier: &RedrivenOffsets,
     ) -> Result<(), Failure> {
         let mut redriven = earlier.clone();
-        let mut after_previous = offsets.start;
-        let mut reader = RangeReader::new(&self.client);
-        reader.seek(&self.options.topic, partition, offsets);
+        let mut after_previous = start;
         while let Some(letters) = reader.next().await? {
             for step in letters.chunks(RECORDS_PER_STEP) {
-                let mut deliveries = BTreeMap::<Target, Vec<Record>>::new();
+                let mut deliveries = Vec::new();
                 for letter in step {
                     if self.is_wanted(letter, earlier).await? {
-                        let (target, record) = self.recover(letter.clone()).await?;
-                        deliveries.entry(target).or_default().push(record);
+                        deliveries.push(self.route(letter.clone()).await?);
                         // Include the preceding gap, so that markers and aborted records do not split the ranges.
                         redriven.add(after_previous..letter.offset + 1);
                     }
@@ -140,11 +154,12 @@ impl RunningRedrive<'_> {
                 if deliveries.is_empty() {
                     continue;
                 }
+                let records = self.recover(deliveries).await?;
                 if self.sent.is_empty() {
                     // Commit once up front, so that a missing permission is detected before anything is sent.
                     self.remember(partition, earlier).await?;
                 }
-                self.deliver(deliveries).await?;
+                self.deliver(records).await?;
                 self.remember(partition, &redriven).await?;
             }
         }
@@ -165,56 +180,53 @@ impl RunningRedrive<'_> {
         Ok(!is_repeat)
     }
 
-    /// The record that failed, and where it goes.
-    async fn recover(&mut self, mut letter: ConsumedRecord) -> Result<(Target, Record), Failure> {
+    async fn route(&mut self, letter: ConsumedRecord) -> Result<Delivery, Failure> {
         let origin =
             Origin::of(letter.headers.iter().map(|(name, value)| (name.as_bytes(), value.as_deref())));
         // In its own topic, a record that kept its count of attempts would get none.
         if let Some(to) = &self.options.to
             && origin.as_ref().is_none_or(|origin| origin.topic != *to)
         {
-            lookup::topic(&self.client, to).await?;
-            return Ok(((to.clone(), None), copy_of(letter)));
+            self.target(to).await?;
+            return Ok(Delivery { letter, topic: to.clone(), partition: None, origin: None });
         }
-        let place = format!("offset {} of {}[{}]", letter.offset, letter.topic, letter.partition);
         let origin = origin.ok_or_else(|| {
-            Failure::new(format!("{place} has no headers that say where it came from"))
+            Failure::new(format!("{} has no headers that say where it came from", place(&letter)))
                 .remedy("Name the target with --to, or exclude the record with a filter.")
         })?;
-        let partitions = lookup::topic(&self.client, &origin.topic).await?.partitions;
+        let partitions = &self.target(&origin.topic).await?.partitions;
         let partition = origin.partition.filter(|partition| partitions.contains_key(partition));
-        if origin.is_incomplete() {
-            let is_reference = letter.key.is_none() && letter.value.is_none();
-            let is_same =
-                |one: &ConsumedRecord| is_reference || (one.key == letter.key && one.value == letter.value);
-            if let Some(original) = self.original(&origin).await?.filter(is_same) {
-                return Ok(((origin.topic, partition), copy_of(original)));
-            }
-            if is_reference {
-                return Err(Failure::new(format!(
-                    "{place} refers to a record that is no longer in {:?}",
-                    origin.topic
-                ))
-                .remedy("Start after it with --partition and --from."));
-            }
-        }
-        letter.headers.retain(|(name, _)| !origin.has_added(name.as_bytes()));
-        Ok(((origin.topic, partition), copy_of(letter)))
+        Ok(Delivery { letter, topic: origin.topic.clone(), partition, origin: Some(origin) })
     }
 
-    async fn original(&mut self, origin: &Origin) -> Result<Option<ConsumedRecord>, Failure> {
-        let Some((partition, offset)) = origin.partition.zip(origin.offset) else { return Ok(None) };
-        match self.originals.first(&origin.topic, partition, offset..offset.saturating_add(1)).await {
-            Err(failure) if failure.code() == Some(ErrorCode::OFFSET_OUT_OF_RANGE) => Ok(None),
-            found => found,
+    async fn target(&mut self, name: &str) -> Result<&Topic, Failure> {
+        if !self.topics.contains_key(name) {
+            self.topics.insert(name.to_owned(), lookup::topic(&self.client, name).await?);
         }
+        Ok(&self.topics[name])
     }
 
-    async fn deliver(&mut self, deliveries: BTreeMap<Target, Vec<Record>>) -> Result<(), Failure> {
-        for ((topic, partition), records) in deliveries {
+    /// The records that failed, by their target.
+    async fn recover(&mut self, deliveries: Vec<Delivery>) -> Result<RecordsByTopic, Failure> {
+        let originals = self.originals.find(deliveries.iter().filter_map(Delivery::needed_original)).await?;
+        let mut records = RecordsByTopic::new();
+        for delivery in deliveries {
+            let original = delivery.needed_original().and_then(|address| originals.get(&address));
+            let Delivery { letter, topic, partition, origin } = delivery;
+            let record = match origin {
+                Some(origin) => failed_record(letter, &origin, original)?,
+                None => copy_of(letter),
+            };
+            records.entry(topic).or_default().push((partition, record));
+        }
+        Ok(records)
+    }
+
+    async fn deliver(&mut self, records: RecordsByTopic) -> Result<(), Failure> {
+        for (topic, records) in records {
             let count = records.len();
             if let Some(producer) = &mut self.producer {
-                producer.send(&topic, partition, records).await?;
+                producer.send_each(&topic, records).await?;
             }
             *self.sent.entry(topic).or_default() += count;
         }
@@ -263,4 +275,35 @@ impl RunningRedrive<'_> {
         }
         Ok(())
     }
+}
+
+impl Delivery {
+    /// Where the record that failed is, if the letter may lack a part of it.
+    fn needed_original(&self) -> Option<RecordAddress> {
+        let origin = self.origin.as_ref().filter(|origin| origin.is_incomplete())?;
+        Some((TopicPartition::new(&origin.topic, self.partition?), origin.offset?))
+    }
+}
+
+fn failed_record(
+    mut letter: ConsumedRecord,
+    origin: &Origin,
+    original: Option<&ConsumedRecord>,
+) -> Result<Record, Failure> {
+    let is_reference = origin.is_incomplete() && letter.key.is_none() && letter.value.is_none();
+    let is_same =
+        |one: &&ConsumedRecord| is_reference || (one.key == letter.key && one.value == letter.value);
+    if let Some(original) = original.filter(is_same) {
+        return Ok(copy_of(original.clone()));
+    }
+    if is_reference {
+        let what = format!("{} refers to a record that is no longer in {:?}", place(&letter), origin.topic);
+        return Err(Failure::new(what).remedy("Start after it with --partition and --from."));
+    }
+    letter.headers.retain(|(name, _)| !origin.has_added(name.as_bytes()));
+    Ok(copy_of(letter))
+}
+
+fn place(letter: &ConsumedRecord) -> String {
+    format!("offset {} of {}[{}]", letter.offset, letter.topic, letter.partition)
 }

@@ -8,7 +8,8 @@ fn several_topics_are_changed_and_a_typo_changes_none() {
     let broker = TestBroker::new();
     assert_eq!(broker.column("topic create a1 a2 ba1", "created"), "true true true");
     let ended = broker.run("topic create c a1 d", "");
-    assert_eq!((ended.status, ended.out.as_str()), (1, "topic c created\n"));
+    assert_eq!((ended.status, ended.out.as_str()), (1, "topic c created\ntopic d created\n"));
+    broker.out("topic delete d", "");
     broker.out("topic alter a1 a2 -p 2", "");
     broker.err("topic alter c -p 5 -c wrong=1");
     broker.err("topic delete a1 typo");

@@ -2,7 +2,7 @@
 
 use crate::retries::network::{exchange, expected, frame, transact, values};
 use ottla::Broker;
-use ottla_client::{Client, Isolation};
+use ottla_client::{Client, Isolation, TopicPartition};
 use ottla_wire::ApiKey;
 use std::sync::{Arc, Mutex};
 use tokio::io::AsyncWriteExt;
@@ -76,6 +76,6 @@ async fn t_102_t_104_old_requests_that_come_again_change_nothing_at_version_2() 
     let committed = expected((0..ROUNDS).filter(|round| round % 3 != 2));
     assert_eq!(values(&client, Isolation::ReadCommitted).await, committed);
     assert_eq!(values(&client, Isolation::ReadUncommitted).await, expected(0..ROUNDS));
-    let offsets = client.committed_offsets("g", Some(("t", &[0]))).await.unwrap();
+    let offsets = client.committed_offsets("g", Some(&[TopicPartition::new("t", 0)])).await.unwrap();
     assert_eq!(offsets[0].offset.offset, ROUNDS as i64 - 1);
 }

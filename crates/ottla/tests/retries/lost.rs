@@ -2,7 +2,7 @@
 
 use crate::retries::network::{exchange, expected, frame, records, transact, values};
 use ottla::Broker;
-use ottla_client::{Client, Isolation, Producer, ProducerOptions};
+use ottla_client::{Client, Isolation, Producer, ProducerOptions, TopicPartition};
 use ottla_wire::ApiKey;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -71,6 +71,6 @@ async fn t_102_a_transaction_whose_answers_got_lost_counts_once() {
         expected((0..12).filter(|round| round % 3 != 2))
     );
     assert_eq!(values(&client, Isolation::ReadUncommitted).await, expected(0..12));
-    let committed = client.committed_offsets("g", Some(("t", &[0]))).await.unwrap();
+    let committed = client.committed_offsets("g", Some(&[TopicPartition::new("t", 0)])).await.unwrap();
     assert_eq!(committed[0].offset.offset, 10);
 }

@@ -8,7 +8,7 @@ use crate::record::DEFAULT_SHOWN;
 use crate::request::PageRequest;
 use data_encoding::HEXLOWER;
 use memchr::memmem;
-use ottla_admin::filter::{FieldPath, Filter};
+use ottla_admin::filter::{Documents, FieldPath, Filter};
 use ottla_registry_formats::DecodedValue;
 use ottla_sync::Mutex;
 use ottla_text::unescape_json;
@@ -112,14 +112,15 @@ impl RecordFilter {
         let Some(fields) = self.fields.as_ref().filter(|_| has_texts) else { return has_texts };
         let decoded = decoder.json(record, RecordPart::Value);
         let views = decoded.as_ref().map_or_else(|| Vec::from_iter(record.value), views);
+        let documents = Documents::new(&views);
         let mut unseen = self.unseen_paths.lock();
         let unseen = unseen.get_or_insert_with(|| fields.paths().map(str::to_owned).collect());
         if !unseen.is_empty() {
-            for path in fields.paths_in(&views) {
+            for path in fields.paths_in(&documents) {
                 unseen.remove(path);
             }
         }
-        fields.matches(&views)
+        fields.matches(&documents)
     }
 
     /// The paths in the conditions that have not appeared in any record so far.
@@ -131,9 +132,10 @@ impl RecordFilter {
     pub(super) fn cells(&self, record: &Record<'_>, decoder: &mut RecordDecoder) -> Vec<Option<String>> {
         let decoded = self.columns.first().and_then(|_| decoder.json(record, RecordPart::Value));
         let views = decoded.as_ref().map_or_else(|| Vec::from_iter(record.value), views);
+        let documents = Documents::new(&views);
         self.columns
             .iter()
-            .map(|path| Some(path.text_in(&views)?.chars().take(CELL_CHARS).collect()))
+            .map(|path| Some(path.text_in(&documents)?.chars().take(CELL_CHARS).collect()))
             .collect()
     }
 

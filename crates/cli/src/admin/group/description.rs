@@ -1,21 +1,25 @@
 //! The state and the members of a group. Each type of group has its own API, and all print alike.
 
 use super::quoted;
-use crate::failure::{Failure, refused};
+use crate::failure::Failure;
 use crate::output::out::{Out, counted};
-use ottla_client::{Client, Coordinator, Node};
+use ottla_client::{Batch, BatchResults, Client, ClientError, Coordinator, Destination, Results, check_with};
 use ottla_wire::messages::list_groups_response::ListedGroup;
 use ottla_wire::messages::streams_group_describe_response::TaskIds;
 use ottla_wire::messages::{
     ConsumerGroupDescribeRequest, ConsumerProtocolAssignment, DescribeGroupsRequest,
-    ShareGroupDescribeRequest, StreamsGroupDescribeRequest,
+    ShareGroupDescribeRequest, StreamsGroupDescribeRequest, consumer_group_describe_response,
+    describe_groups_response, share_group_describe_response, streams_group_describe_response,
 };
-use ottla_wire::{Message, Numbers, Text};
+use ottla_wire::{Message, Numbers, Request, Text};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The most characters that the text shows of one list of a member.
 const MAX_LIST_CHARS: usize = 100;
+
+/// A group may have thousands of members.
+const GROUPS_PER_REQUEST: usize = 100;
 
 /// Partitions by topic, or tasks by subtopology.
 type Partitions = BTreeMap<String, Vec<i32>>;
@@ -42,26 +46,84 @@ struct Member {
     lists: Vec<Partitions>,
 }
 
-impl Description {
-    pub(super) async fn fetch(client: &Client, group: &ListedGroup) -> Result<Description, Failure> {
-        let name = &*group.group_id;
-        let node = client.coordinator(Coordinator::Group, name).await?;
-        match &*group.group_type {
-            "consumer" => Description::of_consumer_group(client, node, name).await,
-            "share" => Description::of_share_group(client, node, name).await,
-            "streams" => Description::of_streams_group(client, node, name).await,
-            _ => Description::of_classic_group(client, node, name).await,
-        }
+/// The API that describes one type of group.
+struct DescribeGroups<R: Request> {
+    request: fn(Vec<Text>) -> R,
+    groups: fn(R::Response) -> Vec<DescribedGroup>,
+}
+
+/// The id, the error code, the error message and the description.
+type DescribedGroup = (Text, i16, Option<Text>, Description);
+
+impl<R: Request> Batch for DescribeGroups<R> {
+    type Key = String;
+    type Value = Description;
+    type Request = R;
+
+    fn max_keys(&self, _: i16) -> usize {
+        GROUPS_PER_REQUEST
     }
 
-    async fn of_classic_group(
-        client: &Client,
-        coordinator: Node,
-        group: &str,
-    ) -> Result<Description, Failure> {
-        let request = DescribeGroupsRequest { groups: vec![group.into()], ..Default::default() };
-        let found = client.call(coordinator, request).await?.groups.pop().unwrap_or_default();
-        refused(found.error_code, "DescribeGroups", || quoted(group), found.error_message.as_deref())?;
+    fn destination<'a>(&self, group: &'a String) -> Destination<'a> {
+        Destination::Coordinator(Coordinator::Group, group)
+    }
+
+    fn request(&self, groups: &[String], _: i16) -> R {
+        (self.request)(groups.iter().map(|group| group.as_str().into()).collect())
+    }
+
+    fn results(
+        &self,
+        _: &[String],
+        response: R::Response,
+        _: i16,
+    ) -> Result<BatchResults<Self>, ClientError> {
+        let result = |(id, code, message, description): DescribedGroup| {
+            let checked = check_with(code, R::KEY.name(), || quoted(&id), message.as_deref());
+            (id.to_string(), checked.map(|()| description))
+        };
+        Ok((self.groups)(response).into_iter().map(result).collect())
+    }
+}
+
+/// The responses of the four APIs have the same fields, but no common type.
+macro_rules! describe_groups {
+    ($request:ident, $ids:ident, $describe:path) => {
+        DescribeGroups {
+            request: |$ids| $request { $ids, ..Default::default() },
+            groups: |response| {
+                let groups = response.groups.into_iter();
+                groups
+                    .map(|one| {
+                        (one.group_id.clone(), one.error_code, one.error_message.clone(), $describe(one))
+                    })
+                    .collect()
+            },
+        }
+    };
+}
+
+impl Description {
+    pub(super) async fn fetch(client: &Client, listed: &[ListedGroup]) -> Results<String, Description> {
+        let ids = |wanted: Option<&'static str>| {
+            let kind = |group: &ListedGroup| {
+                ["consumer", "share", "streams"].into_iter().find(|kind| group.group_type == *kind)
+            };
+            listed.iter().filter(move |group| kind(group) == wanted).map(|group| group.group_id.to_string())
+        };
+        let classic = describe_groups!(DescribeGroupsRequest, groups, Description::of_classic_group);
+        let consumer =
+            describe_groups!(ConsumerGroupDescribeRequest, group_ids, Description::of_consumer_group);
+        let share = describe_groups!(ShareGroupDescribeRequest, group_ids, Description::of_share_group);
+        let streams = describe_groups!(StreamsGroupDescribeRequest, group_ids, Description::of_streams_group);
+        let mut descriptions = client.call_batch(&classic, ids(None)).await;
+        descriptions.extend(client.call_batch(&consumer, ids(Some("consumer"))).await);
+        descriptions.extend(client.call_batch(&share, ids(Some("share"))).await);
+        descriptions.extend(client.call_batch(&streams, ids(Some("streams"))).await);
+        descriptions
+    }
+
+    fn of_classic_group(found: describe_groups_response::DescribedGroup) -> Description {
         let is_consumer = found.protocol_type == "consumer";
         let members = found.members.into_iter().map(|member| {
             let decoded = ConsumerProtocolAssignment::from_versioned_bytes(&member.member_assignment);
@@ -73,7 +135,7 @@ impl Description {
                 lists: vec![by_name(assignment.assigned_partitions, |topic| (topic.topic, topic.partitions))],
             }
         });
-        Ok(Description {
+        Description {
             group_type: "classic",
             protocol_type: found.protocol_type,
             sources: None,
@@ -82,17 +144,10 @@ impl Description {
             epochs: None,
             columns: &[("READS", "assignment")],
             members: members.collect(),
-        })
+        }
     }
 
-    async fn of_consumer_group(
-        client: &Client,
-        coordinator: Node,
-        group: &str,
-    ) -> Result<Description, Failure> {
-        let request = ConsumerGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
-        let found = client.call(coordinator, request).await?.groups.pop().unwrap_or_default();
-        refused(found.error_code, "ConsumerGroupDescribe", || quoted(group), found.error_message.as_deref())?;
+    fn of_consumer_group(found: consumer_group_describe_response::DescribedGroup) -> Description {
         let members = found.members.into_iter().map(|member| Member {
             names: [member.member_id, member.client_id, member.client_host],
             instance: member.instance_id,
@@ -101,7 +156,7 @@ impl Description {
                 .map(|list| by_name(list.topic_partitions, |topic| (topic.topic_name, topic.partitions)))
                 .into(),
         });
-        Ok(Description {
+        Description {
             group_type: "consumer",
             protocol_type: "consumer".into(),
             sources: None,
@@ -110,13 +165,10 @@ impl Description {
             epochs: Some((found.group_epoch, found.assignment_epoch)),
             columns: &[("READS", "assignment"), ("TARGET", "target")],
             members: members.collect(),
-        })
+        }
     }
 
-    async fn of_share_group(client: &Client, coordinator: Node, group: &str) -> Result<Description, Failure> {
-        let request = ShareGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
-        let found = client.call(coordinator, request).await?.groups.pop().unwrap_or_default();
-        refused(found.error_code, "ShareGroupDescribe", || quoted(group), found.error_message.as_deref())?;
+    fn of_share_group(found: share_group_describe_response::DescribedGroup) -> Description {
         let members = found.members.into_iter().map(|member| Member {
             names: [member.member_id, member.client_id, member.client_host],
             instance: None,
@@ -125,7 +177,7 @@ impl Description {
                 (topic.topic_name, topic.partitions)
             })],
         });
-        Ok(Description {
+        Description {
             group_type: "share",
             protocol_type: "share".into(),
             sources: None,
@@ -134,17 +186,10 @@ impl Description {
             epochs: Some((found.group_epoch, found.assignment_epoch)),
             columns: &[("READS", "assignment")],
             members: members.collect(),
-        })
+        }
     }
 
-    async fn of_streams_group(
-        client: &Client,
-        coordinator: Node,
-        group: &str,
-    ) -> Result<Description, Failure> {
-        let request = StreamsGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
-        let found = client.call(coordinator, request).await?.groups.pop().unwrap_or_default();
-        refused(found.error_code, "StreamsGroupDescribe", || quoted(group), found.error_message.as_deref())?;
+    fn of_streams_group(found: streams_group_describe_response::DescribedGroup) -> Description {
         let subtopologies = found.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
         let sources = subtopologies.iter().map(|one| {
             let topics =
@@ -164,7 +209,7 @@ impl Description {
             .map(tasks)
             .into(),
         });
-        Ok(Description {
+        Description {
             group_type: "streams",
             protocol_type: "streams".into(),
             sources: Some(sources.collect()),
@@ -173,7 +218,7 @@ impl Description {
             epochs: Some((found.group_epoch, found.assignment_epoch)),
             columns: &[("ACTIVE", "assignment"), ("STANDBY", "standby"), ("TARGET", "target")],
             members: members.collect(),
-        })
+        }
     }
 
     pub(super) fn member_count(&self) -> usize {

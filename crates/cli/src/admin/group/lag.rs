@@ -1,16 +1,18 @@
 //! The lag of a group in each partition of the topics in which it has an offset or an assignment.
 
-use crate::arguments::position::{Position, now_ms};
+use crate::arguments::position::now_ms;
 use crate::failure::Failure;
 use crate::output::out::Out;
-use crate::records::range_reader::RangeReader;
-use ottla_client::{Client, CommittedOffset, Isolation, Start};
+use ottla_client::{Client, ClientError, Consumer, Isolation, Start, TopicPartition, without_refused};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The time limit for measuring lag in seconds, which takes one Fetch per partition. Any remaining ones get no value.
+/// The time limit for measuring lag in seconds, which reads a record of each partition. The rest get no value.
 const AGE_READ_TIME: Duration = Duration::from_secs(3);
+/// Enough for the usual batch.
+const AGE_READ_BYTES: i32 = 64 << 10;
+const AGE_FETCH_WAIT: Duration = Duration::from_millis(100);
 /// A table shows the lag in seconds if it has reached this.
 const NOTABLE_LAG_SECONDS: i64 = 30;
 
@@ -57,124 +59,143 @@ impl PartitionBounds {
     }
 }
 
-/// The bounds of partitions by topic, requested once for all groups.
+/// The sums over the partitions of a group; none without a partition that has a value.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Totals {
+    pub(super) lag: Option<i64>,
+    pub(super) held_back: Option<i64>,
+}
+
+impl Totals {
+    pub(super) fn of(rows: &[PartitionLag]) -> Totals {
+        Totals {
+            lag: rows.iter().filter_map(|row| row.lag).reduce(i64::saturating_add),
+            held_back: rows.iter().filter_map(|row| row.held_back).reduce(i64::saturating_add),
+        }
+    }
+}
+
 #[derive(Default)]
-pub(super) struct EndOffsets(BTreeMap<String, BTreeMap<i32, PartitionBounds>>);
+struct TopicBounds {
+    partitions: BTreeMap<i32, PartitionBounds>,
+    /// The lag of a group without an offset in this topic, and how much of that is held back.
+    unread: (i128, i128),
+}
+
+/// The bounds of the partitions that some groups read. It lacks those that were deleted, have no leader, or that the
+/// principal may not describe.
+pub(super) struct EndOffsets(BTreeMap<String, TopicBounds>);
 
 impl EndOffsets {
-    /// None if the partition was deleted, or if the principal may not describe it.
-    async fn get(
-        &mut self,
-        client: &Client,
-        topic: &str,
-        partition: i32,
-    ) -> Result<Option<PartitionBounds>, Failure> {
-        Ok(self.of_topic(client, topic).await?.get(&partition).copied())
-    }
-
-    async fn of_topic(
-        &mut self,
-        client: &Client,
-        topic: &str,
-    ) -> Result<&BTreeMap<i32, PartitionBounds>, Failure> {
-        if !self.0.contains_key(topic) {
-            self.0.insert(topic.to_owned(), bounds_of(client, topic).await?);
+    pub(super) async fn read(client: &Client, topics: BTreeSet<&str>) -> Result<EndOffsets, ClientError> {
+        let topics =
+            without_refused(client.shared_topics(topics.into_iter().map(str::to_owned), false).await)?;
+        let online = topics.values().flat_map(|topic| {
+            topic.all_partitions().into_iter().filter(|at| topic.leader(at.partition).is_ok())
+        });
+        let online = Vec::from_iter(online);
+        let query = async |start, isolation| without_refused(client.offsets(&online, start, isolation).await);
+        let beginnings = query(Start::Earliest, Isolation::ReadUncommitted).await?;
+        let ends = query(Start::Latest, Isolation::ReadUncommitted).await?;
+        // Request these after the end offsets, so that records that arrive in between do not count as held back.
+        let stable = query(Start::Latest, Isolation::ReadCommitted).await?;
+        let mut by_topic = BTreeMap::<String, TopicBounds>::new();
+        for (at, end) in ends {
+            let Some(&earliest) = beginnings.get(&at) else { continue };
+            let bounds = PartitionBounds { earliest, stable: stable.get(&at).copied().unwrap_or(end), end };
+            let topic = by_topic.entry(at.topic.to_string()).or_default();
+            topic.partitions.insert(at.partition, bounds);
+            topic.unread.0 += i128::from(bounds.lag(None));
+            topic.unread.1 += i128::from(bounds.held_back(None));
         }
-        Ok(&self.0[topic])
+        Ok(EndOffsets(by_topic))
     }
-}
 
-async fn bounds_of(client: &Client, topic: &str) -> Result<BTreeMap<i32, PartitionBounds>, Failure> {
-    let found = match client.topic(topic, false).await {
-        Ok(found) => found,
-        Err(error) if error.code().is_some() => return Ok(BTreeMap::new()),
-        Err(error) => return Err(error.into()),
-    };
-    let online: Vec<i32> =
-        found.partitions.keys().copied().filter(|number| found.leader(*number).is_ok()).collect();
-    let ends = Position::END.resolve(client, topic, &online, Isolation::ReadUncommitted).await?;
-    // Request these after the end offsets, so that records that arrive in between do not count as held back.
-    let stable = client.start_offsets(topic, &online, Start::Latest, Isolation::ReadCommitted).await?;
-    let bounds = ends.into_iter().map(|at| {
-        let stable = stable.get(&at.partition).copied().unwrap_or(at.end);
-        (at.partition, PartitionBounds { earliest: at.earliest, stable, end: at.end })
-    });
-    Ok(bounds.collect())
-}
+    fn get(&self, row: &PartitionLag) -> Option<PartitionBounds> {
+        self.0.get(&row.topic)?.partitions.get(&row.partition).copied()
+    }
 
-/// Sorted by topic and partition. The lag of a partition without a committed offset counts from its beginning.
-pub(super) async fn of_group(
-    client: &Client,
-    group: &str,
-    owners: BTreeMap<(String, i32), String>,
-    ends: &mut EndOffsets,
-) -> Result<Vec<PartitionLag>, Failure> {
-    let mut rows: BTreeMap<(String, i32), PartitionLag> = BTreeMap::new();
-    for (key, member) in owners {
-        rows.entry(key).or_default().member = Some(member);
-    }
-    for CommittedOffset { offset: at, metadata } in client.committed_so_far(group).await? {
-        let row = rows.entry((at.topic, at.partition)).or_default();
-        row.offset = Some(at.offset);
-        row.metadata = metadata;
-    }
-    let topics: BTreeSet<String> = rows.keys().map(|(topic, _)| topic.clone()).collect();
-    for topic in topics {
-        for partition in ends.of_topic(client, &topic).await?.keys() {
-            rows.entry((topic.clone(), *partition)).or_default();
+    /// Adds the other partitions of the topics in `rows`, and the lag of each. The lag of a partition without a
+    /// committed offset counts from its beginning. The result is sorted.
+    pub(super) fn complete(&self, rows: Vec<PartitionLag>) -> Vec<PartitionLag> {
+        let topics = BTreeSet::from_iter(rows.iter().map(|row| row.topic.clone()));
+        let mut rows =
+            BTreeMap::from_iter(rows.into_iter().map(|row| ((row.topic.clone(), row.partition), row)));
+        for (topic, bounds) in topics.iter().filter_map(|topic| self.0.get_key_value(topic)) {
+            for &partition in bounds.partitions.keys() {
+                let unread = || PartitionLag { topic: topic.clone(), partition, ..Default::default() };
+                rows.entry((topic.clone(), partition)).or_insert_with(unread);
+            }
         }
+        let with_lag = |row: PartitionLag| {
+            let bounds = self.get(&row);
+            PartitionLag {
+                end: bounds.map(|bounds| bounds.end),
+                lag: bounds.map(|bounds| bounds.lag(row.offset)),
+                deleted: bounds.map(|bounds| bounds.deleted(row.offset)),
+                held_back: bounds.map(|bounds| bounds.held_back(row.offset)),
+                ..row
+            }
+        };
+        rows.into_values().map(with_lag).collect()
     }
-    let mut lags = Vec::new();
-    for ((topic, partition), row) in rows {
-        let bounds = ends.get(client, &topic, partition).await?;
-        let lag = bounds.map(|bounds| bounds.lag(row.offset));
-        let deleted = bounds.map(|bounds| bounds.deleted(row.offset));
-        let held_back = bounds.map(|bounds| bounds.held_back(row.offset));
-        let end = bounds.map(|bounds| bounds.end);
-        lags.push(PartitionLag { topic, partition, end, lag, deleted, held_back, ..row });
-    }
-    Ok(lags)
-}
 
-/// Adds what is held back to the rows of a share group that reads committed records only.
-pub(super) async fn add_held_back(
-    client: &Client,
-    lags: &mut [PartitionLag],
-    ends: &mut EndOffsets,
-) -> Result<(), Failure> {
-    for row in lags {
-        let bounds = ends.get(client, &row.topic, row.partition).await?;
-        row.held_back = bounds.map(|bounds| bounds.held_back(row.offset));
-    }
-    Ok(())
-}
-
-/// Fills in the lag in seconds, largest lag first, for the partitions that the principal may read.
-pub(super) async fn add_seconds(client: &Client, lags: &mut [PartitionLag]) {
-    let mut rows: Vec<_> = lags.iter_mut().collect();
-    rows.sort_by_key(|row| std::cmp::Reverse(row.lag));
-    let mut reader = RangeReader::new(client);
-    let read_all = async {
-        for row in rows {
-            let Some((end, lag)) = row.end.zip(row.lag) else { continue };
-            row.lag_seconds = match reader.first(&row.topic, row.partition, end - lag..end).await {
-                Ok(Some(record)) if record.timestamp >= 0 => {
-                    Some((now_ms() - record.timestamp).max(0) / 1000)
-                }
-                Ok(None) if row.held_back == Some(0) => Some(0),
-                Ok(_) | Err(_) => None,
+    /// The totals of what [`EndOffsets::complete`] returns. The work depends on `rows`, and not on the size of their
+    /// topics.
+    pub(super) fn totals(&self, rows: &[PartitionLag]) -> Totals {
+        let names = BTreeSet::from_iter(rows.iter().map(|row| &row.topic));
+        let unread = names.into_iter().filter_map(|name| Some(self.0.get(name)?.unread));
+        let progress = rows.iter().filter_map(|row| {
+            let bounds = self.get(row)?;
+            let change = |of: fn(PartitionBounds, Option<i64>) -> i64| {
+                i128::from(of(bounds, row.offset)) - i128::from(of(bounds, None))
             };
+            Some((change(PartitionBounds::lag), change(PartitionBounds::held_back)))
+        });
+        let (lag, held_back) = unread.chain(progress).reduce(|a, b| (a.0 + b.0, a.1 + b.1)).unzip();
+        let saturated = |sum: i128| i64::try_from(sum).unwrap_or(i64::MAX);
+        Totals { lag: lag.map(saturated), held_back: held_back.map(saturated) }
+    }
+
+    /// Adds what is held back to the rows of a share group that reads committed records only.
+    pub(super) fn add_held_back(&self, rows: &mut [PartitionLag]) {
+        for row in rows {
+            row.held_back = self.get(row).map(|bounds| bounds.held_back(row.offset));
+        }
+    }
+}
+
+/// Fills in the lag in seconds for the partitions that the principal may read.
+pub(super) async fn add_seconds(client: &Client, lags: &mut [PartitionLag]) {
+    let name = |row: &PartitionLag| TopicPartition::new(&row.topic, row.partition);
+    let mut consumer = Consumer::new(client, Isolation::ReadCommitted)
+        .with_partition_bytes(AGE_READ_BYTES)
+        .skipping_refused();
+    for row in &*lags {
+        if let Some((end, lag)) = row.end.zip(row.lag) {
+            consumer.assign_range(name(row), end - lag..end);
+        }
+    }
+    let mut timestamps = BTreeMap::new();
+    let read_all = async {
+        while !consumer.at_end()
+            && let Ok(records) = consumer.poll(AGE_FETCH_WAIT).await
+        {
+            for record in records {
+                consumer.remove(&record.topic_partition());
+                timestamps.entry(record.topic_partition()).or_insert(record.timestamp);
+            }
         }
     };
     let _ = tokio::time::timeout(AGE_READ_TIME, read_all).await;
-}
-
-pub(super) fn total_held_back(lags: &[PartitionLag]) -> Option<i64> {
-    lags.iter().filter_map(|row| row.held_back).reduce(i64::saturating_add)
-}
-
-pub(super) fn total(lags: &[PartitionLag]) -> Option<i64> {
-    lags.iter().filter_map(|row| row.lag).reduce(i64::saturating_add)
+    let unfinished = consumer.positions().into_iter().map(|at| TopicPartition::new(&at.topic, at.partition));
+    let unknown = BTreeSet::from_iter(unfinished.chain(consumer.take_refusals().into_keys()));
+    for row in lags.iter_mut().filter(|row| row.end.is_some()) {
+        row.lag_seconds = match timestamps.get(&name(row)) {
+            Some(timestamp) => (*timestamp >= 0).then(|| (now_ms() - timestamp).max(0) / 1000),
+            None => (row.held_back == Some(0) && !unknown.contains(&name(row))).then_some(0),
+        };
+    }
 }
 
 pub(super) fn objects(lags: &[PartitionLag], is_share: bool) -> Vec<Value> {

@@ -1,8 +1,8 @@
 //! `ottla group reset` and `ottla group delete-offsets`.
 
-use super::lag::EndOffsets;
+use super::inspection::Inspection;
 use super::saved_offsets::{self, SavedOffset, SavedOffsets};
-use super::{database_positions, find, inspect, is_share, quoted, share_offsets};
+use super::{database_positions, find, is_share, quoted, share_offsets};
 use crate::arguments::lookup::{self, PartitionFlag};
 use crate::arguments::position::Position;
 use crate::failure::{Failure, refused};
@@ -10,13 +10,15 @@ use crate::output::advice::last_argument;
 use crate::output::out::{Out, numbers};
 use crate::output::terminal::say;
 use clap::{ArgGroup, Args};
-use ottla_client::{Client, ClientError, CommittedOffset, Coordinator, GroupOffset, Isolation};
+use ottla_client::{
+    Client, ClientError, CommittedOffset, Coordinator, GroupOffset, Isolation, TopicPartition, by_topic,
+};
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use ottla_wire::messages::{OffsetCommitRequest, OffsetDeleteRequest};
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Offsets by topic and partition.
@@ -133,14 +135,13 @@ impl Reset {
             .retrying("the offsets to be committed", || commit(client, request.clone()))
             .await
             .map_err(database_positions::explain)?;
-        for (topic, partitions) in changes {
-            let is_removed = |partition: &i32| {
-                partitions[partition].offset.is_none() && offset_in(current, topic, *partition).is_some()
-            };
-            let removed: Vec<i32> = partitions.keys().copied().filter(is_removed).collect();
-            if !removed.is_empty() {
-                delete_committed(client, &self.group, topic, &removed).await?;
-            }
+        let removed = rows(changes).filter(|(topic, partition, new)| {
+            new.offset.is_none() && offset_in(current, topic, *partition).is_some()
+        });
+        let removed =
+            Vec::from_iter(removed.map(|(topic, partition, _)| TopicPartition::new(topic, partition)));
+        if !removed.is_empty() {
+            delete_committed(client, &self.group, &removed).await?;
         }
         Ok(())
     }
@@ -161,7 +162,7 @@ impl Reset {
         if self.share && !is_share(&group) {
             return Err(Failure::new(format!("{name} is not a share group")).remedy("Omit --share."));
         }
-        let (description, lags) = inspect(client, &group, &mut EndOffsets::default()).await?;
+        let (description, lags) = Inspection::of_one(client, &group).await?;
         if description.member_count() > 0 {
             let failure = Failure::new(format!(
                 "{name} has active members, which would continue from their own offsets"
@@ -190,44 +191,49 @@ impl Reset {
         current: &OffsetMap,
         saved: Option<&SavedOffsets>,
     ) -> Result<SavedOffsets, Failure> {
-        let names: BTreeSet<&String> = match saved {
-            Some(saved) => saved.keys().collect(),
-            None if self.all_topics => current.keys().collect(),
-            None => self.topic.iter().collect(),
+        let names: Vec<String> = match saved {
+            Some(saved) => saved.keys().cloned().collect(),
+            None if self.all_topics => current.keys().cloned().collect(),
+            None => self.topic.clone(),
         };
         let mut changes = saved.cloned().unwrap_or_default();
-        for name in names {
-            let topic = lookup::topic(client, name).await?;
-            let base = |partition: i32| match saved {
-                Some(saved) => saved[name].get(&partition)?.offset,
-                None => offset_in(current, name, partition),
-            };
+        if names.is_empty() {
+            return Ok(changes);
+        }
+        let base = |topic: &str, partition: i32| match saved {
+            Some(saved) => saved[topic].get(&partition)?.offset,
+            None => offset_in(current, topic, partition),
+        };
+        let takes_all = self.to.is_some() && (!self.all_topics || self.partitions.is_set());
+        let mut selected = Vec::new();
+        for topic in lookup::topics_or_all(client, &names).await? {
+            let name = &topic.name;
             let mut partitions = match saved {
                 Some(saved) => saved[name].keys().copied().collect(),
                 None => self.partitions.resolve(&topic)?,
             };
-            let takes_all = self.to.is_some() && (!self.all_topics || self.partitions.is_set());
             let skipped: Vec<i32> =
-                partitions.extract_if(.., |one| !takes_all && base(*one).is_none()).collect();
+                partitions.extract_if(.., |one| !takes_all && base(name, *one).is_none()).collect();
             if saved.is_none() && self.all_topics && !skipped.is_empty() {
                 say(format!(
                     "{name}[{}] has no offset and is skipped; use --topic to set all partitions",
                     numbers(&skipped)
                 ));
             }
-            let position = self.to.unwrap_or(Position::END);
-            for mut at in position.resolve(client, name, &partitions, Isolation::ReadUncommitted).await? {
-                if let (None, Some(offset)) = (self.to, base(at.partition)) {
-                    at.offset = offset.saturating_add(self.shift.unwrap_or(0));
-                }
-                let partition = at.partition;
-                let offset = at.clamped();
-                if offset != at.offset {
-                    let side = if offset < at.offset { "after the end" } else { "before the beginning" };
-                    say(format!("offset {} is {side} of {name}[{partition}]; using {offset}", at.offset));
-                }
-                changes.entry(name.clone()).or_default().entry(partition).or_default().offset = Some(offset);
+            selected.extend(TopicPartition::list(name, partitions));
+        }
+        let positions =
+            self.to.unwrap_or(Position::END).resolve(client, &selected, Isolation::ReadUncommitted).await?;
+        for (TopicPartition { topic, partition }, mut at) in positions {
+            if let (None, Some(offset)) = (self.to, base(&topic, partition)) {
+                at.offset = offset.saturating_add(self.shift.unwrap_or(0));
             }
+            let offset = at.clamped();
+            if offset != at.offset {
+                let side = if offset < at.offset { "after the end" } else { "before the beginning" };
+                say(format!("offset {} is {side} of {topic}[{partition}]; using {offset}", at.offset));
+            }
+            changes.entry(topic.to_string()).or_default().entry(partition).or_default().offset = Some(offset);
         }
         Ok(changes)
     }
@@ -313,7 +319,7 @@ impl DeleteOffsets {
         let DeleteOffsets { group, topic, .. } = &self;
         let partitions = self.partitions.resolve(&lookup::topic(client, topic).await?)?;
         if !is_share(&find(client, group).await?) {
-            delete_committed(client, group, topic, &partitions).await?;
+            delete_committed(client, group, &TopicPartition::list(topic, partitions.iter().copied())).await?;
         } else if self.partitions.is_set() {
             return Err(Failure::new("a share group's offsets can only be deleted for a whole topic")
                 .remedy("Omit --partition."));
@@ -330,25 +336,25 @@ impl DeleteOffsets {
     }
 }
 
+/// The partitions must be sorted.
 async fn delete_committed(
     client: &Client,
     group: &str,
-    topic: &str,
-    partitions: &[i32],
+    partitions: &[TopicPartition],
 ) -> Result<(), Failure> {
-    let partition =
-        |number: &i32| OffsetDeleteRequestPartition { partition_index: *number, ..Default::default() };
-    let topics = vec![OffsetDeleteRequestTopic {
-        name: topic.into(),
-        partitions: partitions.iter().map(partition).collect(),
-        ..Default::default()
-    }];
+    let topics = by_topic(
+        partitions,
+        |name, partitions| OffsetDeleteRequestTopic { name: name.into(), partitions, ..Default::default() },
+        |at| OffsetDeleteRequestPartition { partition_index: at.partition, ..Default::default() },
+    );
     let request = OffsetDeleteRequest { group_id: group.into(), topics, ..Default::default() };
     let answer = client.call(client.coordinator(Coordinator::Group, group).await?, request).await?;
     refused(answer.error_code, "OffsetDelete", || quoted(group), None)
         .map_err(database_positions::explain)?;
-    let mut results = answer.topics.iter().flat_map(|topic| &topic.partitions);
-    results.try_for_each(|result| {
-        refused(result.error_code, "OffsetDelete", || format!("topic {topic:?}"), None)
-    })
+    for topic in &answer.topics {
+        for result in &topic.partitions {
+            refused(result.error_code, "OffsetDelete", || format!("topic {:?}", &*topic.name), None)?;
+        }
+    }
+    Ok(())
 }

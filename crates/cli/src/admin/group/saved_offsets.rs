@@ -2,6 +2,7 @@
 
 mod table;
 
+use crate::arguments::bounded;
 use crate::failure::Failure;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -27,7 +28,8 @@ struct Entry {
 
 pub(super) fn read(path: &Path, group: &str) -> Result<SavedOffsets, Failure> {
     let name = path.display().to_string();
-    let bytes = std::fs::read(path).map_err(|error| Failure::new(format!("{name}: {error}")))?;
+    let bytes = bounded::read_file(path, bounded::SMALL_FILE_MIB)
+        .map_err(|error| Failure::new(format!("{name}: {error}")))?;
     let text = ottla_text::decode(&name, &bytes).map_err(|error| Failure::new(error.to_string()))?;
     parse(&text, group).map_err(|why| {
         Failure::new(format!("{name}: {why}")).remedy(

@@ -3,27 +3,54 @@
 use super::lag::PartitionLag;
 use super::quoted;
 use crate::failure::{Failure, refused};
-use ottla_client::{Client, Coordinator, GroupOffset};
+use ottla_client::{
+    Batch, BatchResults, Client, ClientError, Coordinator, Destination, GroupOffset, Results, check_with,
+};
 use ottla_wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition as PartitionStart,
     AlterShareGroupOffsetsRequestTopic as TopicStarts,
 };
 use ottla_wire::messages::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic;
 use ottla_wire::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as GroupQuery;
+use ottla_wire::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup as GroupOffsets;
 use ottla_wire::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
+    DescribeShareGroupOffsetsResponse,
 };
 
-pub(super) async fn lags(client: &Client, group: &str) -> Result<Vec<PartitionLag>, Failure> {
-    let coordinator = client.coordinator(Coordinator::Group, group).await?;
-    let check = |code, message| refused(code, "DescribeShareGroupOffsets", || quoted(group), message);
-    let groups = vec![GroupQuery { group_id: group.into(), topics: None, ..Default::default() }];
-    let found = client
-        .call(coordinator, DescribeShareGroupOffsetsRequest { groups, ..Default::default() })
-        .await?
-        .groups
-        .pop()
-        .unwrap_or_default();
+pub(super) struct DescribeShareOffsets;
+
+impl Batch for DescribeShareOffsets {
+    type Key = String;
+    type Value = Vec<PartitionLag>;
+    type Request = DescribeShareGroupOffsetsRequest;
+
+    fn destination<'a>(&self, group: &'a String) -> Destination<'a> {
+        Destination::Coordinator(Coordinator::Group, group)
+    }
+
+    fn request(&self, groups: &[String], _: i16) -> DescribeShareGroupOffsetsRequest {
+        let query = |group: &String| GroupQuery {
+            group_id: group.as_str().into(),
+            topics: None,
+            ..Default::default()
+        };
+        DescribeShareGroupOffsetsRequest { groups: groups.iter().map(query).collect(), ..Default::default() }
+    }
+
+    fn results(
+        &self,
+        _: &[String],
+        response: DescribeShareGroupOffsetsResponse,
+        _: i16,
+    ) -> Result<BatchResults<Self>, ClientError> {
+        Ok(response.groups.iter().map(|found| (found.group_id.to_string(), lags(found))).collect())
+    }
+}
+
+fn lags(found: &GroupOffsets) -> Result<Vec<PartitionLag>, ClientError> {
+    let check =
+        |code, message| check_with(code, "DescribeShareGroupOffsets", || quoted(&found.group_id), message);
     check(found.error_code, found.error_message.as_deref())?;
     let mut rows = Vec::new();
     for topic in &found.topics {
@@ -39,11 +66,15 @@ pub(super) async fn lags(client: &Client, group: &str) -> Result<Vec<PartitionLa
     Ok(rows)
 }
 
-pub(crate) async fn starts(client: &Client, group: &str) -> Result<Vec<GroupOffset>, Failure> {
+/// The start offsets of each group.
+pub(crate) async fn starts(client: &Client, groups: Vec<String>) -> Results<String, Vec<GroupOffset>> {
     let start = |PartitionLag { topic, partition, offset, .. }| {
         Some(GroupOffset { topic, partition, offset: offset? })
     };
-    Ok(lags(client, group).await?.into_iter().filter_map(start).collect())
+    let found = client.call_batch(&DescribeShareOffsets, groups).await.into_iter();
+    found
+        .map(|(group, rows)| (group, rows.map(|rows| rows.into_iter().filter_map(start).collect())))
+        .collect()
 }
 
 pub(super) async fn delete(client: &Client, group: &str, topic: &str) -> Result<(), Failure> {

@@ -6,9 +6,9 @@ use crate::arguments::position::now_ms;
 use crate::connection::metrics_page::MetricsPage;
 use crate::failure::Failure;
 use crate::output::out::numbers;
-use ottla_client::{Client, Isolation, Start};
+use ottla_client::{Client, Isolation, Start, Topic, without_refused};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 pub(super) struct Sample {
@@ -40,16 +40,17 @@ impl Sample {
 }
 
 async fn end_offsets(client: &Client) -> Result<BTreeMap<String, i64>, Failure> {
-    let mut sums = BTreeMap::new();
-    for topic in client.topics().await?.into_iter().filter(|topic| !topic.internal) {
-        let partitions: Vec<i32> = topic.partitions.keys().copied().collect();
-        match client.start_offsets(&topic.name, &partitions, Start::Latest, Isolation::ReadUncommitted).await
-        {
-            Ok(ends) => sums.insert(topic.name, ends.into_values().fold(0, i64::saturating_add)),
-            // The topic was deleted meanwhile.
-            Err(error) if error.code().is_some() => continue,
-            Err(error) => return Err(error.into()),
-        };
+    let topics = client.topics().await?;
+    let partitions =
+        Vec::from_iter(topics.iter().filter(|topic| !topic.internal).flat_map(Topic::all_partitions));
+    let ends = client.offsets(&partitions, Start::Latest, Isolation::ReadUncommitted).await;
+    // Such a topic was deleted meanwhile, or has no leader. The sum of its other partitions would falsify the rates.
+    let incomplete =
+        BTreeSet::from_iter(ends.iter().filter(|(_, end)| end.is_err()).map(|(at, _)| at.topic.clone()));
+    let mut sums = BTreeMap::<String, i64>::new();
+    for (at, end) in without_refused(ends)?.into_iter().filter(|(at, _)| !incomplete.contains(&at.topic)) {
+        let sum = sums.entry(at.topic.to_string()).or_default();
+        *sum = sum.saturating_add(end);
     }
     Ok(sums)
 }

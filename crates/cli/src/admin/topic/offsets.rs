@@ -1,15 +1,13 @@
 //! `ottla topic offsets` and `ottla topic delete-records`: the bounds of partitions.
 
-use super::CHANGE_TIMEOUT;
 use crate::arguments::lookup::{PartitionFlag, TopicSelection};
-use crate::arguments::position::{PartitionOffset, Position, now_ms, parse_time, time_text};
-use crate::failure::{Failure, refused};
+use crate::arguments::position::{PartitionOffsets, Position, now_ms, parse_time, time_text};
+use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::output::terminal::say;
+use crate::topic_requests::delete_before;
 use clap::Args;
-use ottla_client::{Client, Isolation, Start, Topic};
-use ottla_wire::messages::DeleteRecordsRequest;
-use ottla_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use ottla_client::{Client, Isolation, Start, all_ok};
 use serde_json::json;
 
 const DELETE_ALL: &str = "Nothing was deleted; use --before end to delete all records.";
@@ -49,23 +47,19 @@ pub(super) struct DeleteRecords {
 impl Offsets {
     pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let position = Position::Query(self.at.map_or(Start::Latest, Start::Time));
-        let mut rows = Vec::new();
-        for topic in self.selection.resolve(client).await? {
-            let name = &topic.name;
-            let partitions = self.partitions.resolve(&topic)?;
-            let stable =
-                client.start_offsets(name, &partitions, Start::Latest, Isolation::ReadCommitted).await?;
-            for at in position.resolve(client, name, &partitions, Isolation::ReadUncommitted).await? {
-                rows.push(json!({
-                    "topic": name,
-                    "partition": at.partition,
-                    "earliest": at.earliest,
-                    "latest": at.end,
-                    "stable": stable.get(&at.partition),
-                    "at_time": self.at.map(|_| at.offset),
-                }));
-            }
-        }
+        let partitions = self.partitions.resolve_all(&self.selection.resolve(client).await?)?;
+        let stable = all_ok(client.offsets(&partitions, Start::Latest, Isolation::ReadCommitted).await)?;
+        let positions = position.resolve(client, &partitions, Isolation::ReadUncommitted).await?;
+        let rows = Vec::from_iter(positions.iter().map(|(at, position)| {
+            json!({
+                "topic": &*at.topic,
+                "partition": at.partition,
+                "earliest": position.earliest,
+                "latest": position.end,
+                "stable": stable[at],
+                "at_time": self.at.map(|_| position.offset),
+            })
+        }));
         let mut columns = vec!["topic", "partition", "earliest", "latest", "stable"];
         columns.extend(self.at.map(|_| "at_time"));
         Ok(out.objects(json, &columns, &rows)?)
@@ -74,74 +68,44 @@ impl Offsets {
 
 impl DeleteRecords {
     pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
-        let topics = self.selection.resolve(client).await?;
-        let mut rows = Vec::new();
-        let mut result = Ok(());
-        for (topic, at) in self.plan(client, &topics).await? {
-            if !self.dry_run && at.offset > at.earliest {
-                result = delete_before(client, topic, at.partition, at.offset).await;
-            }
-            if result.is_err() {
-                break;
-            }
-            rows.push(json!({
-                "topic": topic.name,
+        let mut plan = self.plan(client).await?;
+        let cuts = plan.iter().filter(|(_, cut)| !self.dry_run && cut.offset > cut.earliest);
+        let results = delete_before(client, cuts.map(|(at, cut)| (at.clone(), cut.offset)).collect()).await;
+        plan.retain(|at, _| results.get(at).is_none_or(Result::is_ok));
+        let rows = Vec::from_iter(plan.iter().map(|(at, cut)| {
+            json!({
+                "topic": &*at.topic,
                 "partition": at.partition,
-                "deleted_offsets": at.clamped() - at.earliest,
-                "earliest": at.clamped(),
-                "latest": at.end,
-            }));
-        }
+                "deleted_offsets": cut.clamped() - cut.earliest,
+                "earliest": cut.clamped(),
+                "latest": cut.end,
+            })
+        }));
         if self.dry_run {
             say("dry run: nothing was deleted");
         }
         if !rows.is_empty() {
             out.objects(json, &["topic", "partition", "deleted_offsets", "earliest", "latest"], &rows)?;
         }
-        result
+        all_ok(results)?;
+        Ok(())
     }
 
     /// Checks all partitions before the first record is deleted.
-    async fn plan<'t>(
-        &self,
-        client: &Client,
-        topics: &'t [Topic],
-    ) -> Result<Vec<(&'t Topic, PartitionOffset)>, Failure> {
+    async fn plan(&self, client: &Client) -> Result<PartitionOffsets, Failure> {
+        let topics = self.selection.resolve(client).await?;
         if let Position::Query(Start::Time(time)) = self.before
             && time > now_ms()
         {
             return Err(Failure::new(format!("{} is in the future", time_text(time))).remedy(DELETE_ALL));
         }
-        let mut plan = Vec::new();
-        for topic in topics {
-            let name = &topic.name;
-            let partitions = self.partitions.resolve(topic)?;
-            for at in self.before.resolve(client, name, &partitions, Isolation::ReadUncommitted).await? {
-                let PartitionOffset { partition, offset, end, .. } = at;
-                if offset > end {
-                    let what = format!("{name}[{partition}] ends at {end}, before offset {offset}");
-                    return Err(Failure::new(what).remedy(DELETE_ALL));
-                }
-                plan.push((topic, at));
-            }
+        let partitions = self.partitions.resolve_all(&topics)?;
+        let plan = self.before.resolve(client, &partitions, Isolation::ReadUncommitted).await?;
+        if let Some((at, cut)) = plan.iter().find(|(_, cut)| cut.offset > cut.end) {
+            let what =
+                format!("{}[{}] ends at {}, before offset {}", at.topic, at.partition, cut.end, cut.offset);
+            return Err(Failure::new(what).remedy(DELETE_ALL));
         }
         Ok(plan)
     }
-}
-
-pub(crate) async fn delete_before(
-    client: &Client,
-    topic: &Topic,
-    partition: i32,
-    offset: i64,
-) -> Result<(), Failure> {
-    let partitions =
-        vec![DeleteRecordsPartition { partition_index: partition, offset, ..Default::default() }];
-    let topics =
-        vec![DeleteRecordsTopic { name: topic.name.as_str().into(), partitions, ..Default::default() }];
-    let request = DeleteRecordsRequest { topics, timeout_ms: CHANGE_TIMEOUT, ..Default::default() };
-    let answer = client.call(topic.leader(partition)?, request).await?;
-    let about = || format!("partition {partition} of topic {:?}", topic.name);
-    let mut results = answer.topics.iter().flat_map(|topic| &topic.partitions);
-    results.try_for_each(|result| refused(result.error_code, "DeleteRecords", about, None))
 }

@@ -1,14 +1,14 @@
 //! `ottla topic undelete`: lists the deleted topics that a broker keeps, and brings one back.
 
-use super::{BROKER_DEFAULT, create, quoted};
+use super::{first_failure, quoted};
 use crate::arguments::deleted_topics::{Candidate, candidates};
 use crate::arguments::position::time_text;
 use crate::failure::Failure;
 use crate::output::out::Out;
+use crate::topic_requests::{self, NewTopic};
 use clap::Args;
 use ottla_client::Client;
 use ottla_types::undelete::UNDELETE_KEY;
-use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use ottla_wire::{ErrorCode, Uuid};
 use serde_json::json;
 
@@ -83,15 +83,10 @@ fn choose(candidates: &[Candidate], name: &str, id: Option<Uuid>) -> Result<Uuid
 }
 
 async fn undelete(client: &Client, id: Uuid, name: &str) -> Result<(), Failure> {
-    let value = Some(id.to_string().into());
-    let topic = CreatableTopic {
-        name: name.into(),
-        num_partitions: BROKER_DEFAULT.into(),
-        replication_factor: BROKER_DEFAULT,
-        configs: vec![CreatableTopicConfig { name: UNDELETE_KEY.into(), value, ..Default::default() }],
-        ..Default::default()
-    };
-    create(client, topic, false).await.map(drop).map_err(|failure| match failure.code() {
+    let config = vec![(UNDELETE_KEY.to_owned(), id.to_string())];
+    let topic = NewTopic { name: name.to_owned(), partitions: None, replication_factor: None, config };
+    let outcomes = topic_requests::create(client, &[topic], false).await;
+    first_failure(outcomes, std::iter::empty()).map_err(|failure| match failure.code() {
         Some(ErrorCode::TOPIC_ALREADY_EXISTS) => failure.remedy(format!(
             "Choose another name with --as. Or stop the clients of that topic, delete it, and undelete with --id {id}."
         )),

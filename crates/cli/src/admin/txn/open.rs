@@ -1,13 +1,14 @@
 //! Open transactions: those that coordinators know, and `ottla txn find-hanging`, which starts from the partitions.
 
-use super::{DescribedTransaction, active_producers, describe, list};
+use super::requests::{DescribeProducers, DescribeTransactions};
+use super::{DescribedTransaction, list};
 use crate::arguments::lookup;
 use crate::arguments::position::{now_ms, parse_duration_ms};
 use crate::failure::Failure;
 use crate::output::advice::{last_argument, with_connection};
 use crate::output::out::Out;
 use clap::Args;
-use ottla_client::{Client, Isolation, Start, Topic};
+use ottla_client::{Client, Isolation, Start, Topic, TopicPartition, all_ok};
 use ottla_text::shell_word;
 use ottla_wire::messages::describe_producers_response::ProducerState;
 use serde_json::{Value, json};
@@ -27,10 +28,9 @@ pub(super) struct FindHanging {
 
 /// The transactions that are open or ending, the oldest first.
 pub(in crate::admin) async fn ongoing(client: &Client) -> Result<Vec<DescribedTransaction>, Failure> {
-    let mut open = Vec::new();
-    for txn in list(client, &["Ongoing", "PrepareCommit", "PrepareAbort"]).await? {
-        open.push(describe(client, &txn.transactional_id).await?);
-    }
+    let listed = list(client, &["Ongoing", "PrepareCommit", "PrepareAbort"]).await?;
+    let ids = listed.iter().map(|txn| txn.transactional_id.to_string());
+    let mut open = Vec::from_iter(all_ok(client.call_batch(&DescribeTransactions, ids).await)?.into_values());
     open.retain(|txn| txn.transaction_state == "Ongoing" || txn.transaction_state.starts_with("Prepare"));
     open.sort_by_key(|txn| txn.transaction_start_time_ms);
     Ok(open)
@@ -62,20 +62,14 @@ struct Blocker {
 
 impl FindHanging {
     pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
-        let mut blockers = Vec::new();
-        for topic in lookup::topics_or_all(client, &self.topics).await? {
-            blockers.extend(blockers_of(client, &topic).await?);
-        }
+        let blockers = blockers_of(client, &lookup::topics_or_all(client, &self.topics).await?).await?;
         let known = ongoing(client).await?;
-        let mut rows = Vec::new();
-        for blocker in blockers {
-            // A transaction that ended between the two requests above would seem to have no owner.
-            if let Some(row) = blocker.report(&known, now_ms(), self.older_than)
-                && blocker.is_open(client).await?
-            {
-                rows.push(row);
-            }
-        }
+        // A transaction that ended between the two requests above would seem to have no owner.
+        let partitions = blockers.iter().map(Blocker::topic_partition);
+        let producers = all_ok(client.call_batch(&DescribeProducers, partitions).await)?;
+        let open = blockers.iter().filter(|blocker| blocker.is_among(&producers[&blocker.topic_partition()]));
+        let rows =
+            Vec::from_iter(open.filter_map(|blocker| blocker.report(&known, now_ms(), self.older_than)));
         if rows.is_empty() && !json {
             return Ok(out.line("no hanging transactions")?);
         }
@@ -111,28 +105,34 @@ fn remedy(row: &Value) -> String {
     }
 }
 
-async fn blockers_of(client: &Client, topic: &Topic) -> Result<Vec<Blocker>, Failure> {
-    let partitions: Vec<i32> = topic.partitions.keys().copied().collect();
-    let ends = |isolation| client.start_offsets(&topic.name, &partitions, Start::Latest, isolation);
-    let stable = ends(Isolation::ReadCommitted).await?;
+async fn blockers_of(client: &Client, topics: &[Topic]) -> Result<Vec<Blocker>, Failure> {
+    let partitions = Vec::from_iter(topics.iter().flat_map(Topic::all_partitions));
+    let latest = async |isolation| all_ok(client.offsets(&partitions, Start::Latest, isolation).await);
+    let stable = latest(Isolation::ReadCommitted).await?;
+    let mut ends = latest(Isolation::ReadUncommitted).await?;
+    ends.retain(|at, end| stable[at] != *end);
     let mut blockers = Vec::new();
-    for (partition, end) in ends(Isolation::ReadUncommitted).await? {
-        if stable.get(&partition) == Some(&end) {
-            continue;
-        }
-        for producer in active_producers(client, &topic.name, partition).await? {
-            if (0..end).contains(&producer.current_txn_start_offset) {
-                blockers.push(Blocker { topic: topic.name.clone(), partition, end, producer });
-            }
-        }
+    for (at, producers) in all_ok(client.call_batch(&DescribeProducers, ends.keys().cloned()).await)? {
+        let end = ends[&at];
+        let open =
+            producers.into_iter().filter(|producer| (0..end).contains(&producer.current_txn_start_offset));
+        blockers.extend(open.map(|producer| Blocker {
+            topic: at.topic.to_string(),
+            partition: at.partition,
+            end,
+            producer,
+        }));
     }
     Ok(blockers)
 }
 
 impl Blocker {
-    async fn is_open(&self, client: &Client) -> Result<bool, Failure> {
-        let producers = active_producers(client, &self.topic, self.partition).await?;
-        Ok(producers.iter().any(|now| now.current_txn_start_offset == self.producer.current_txn_start_offset))
+    fn topic_partition(&self) -> TopicPartition {
+        TopicPartition::new(&self.topic, self.partition)
+    }
+
+    fn is_among(&self, producers: &[ProducerState]) -> bool {
+        producers.iter().any(|now| now.current_txn_start_offset == self.producer.current_txn_start_offset)
     }
 
     /// The row of the output; none if the transaction has an owner and is younger than `min_age_ms`.

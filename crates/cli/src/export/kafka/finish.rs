@@ -5,13 +5,14 @@ use super::groups::{Positions, Translator};
 use super::journal::{Journal, Outcome};
 use super::topics::{Offsets, Phase, TopicPair, offsets};
 use crate::admin::outbox::statuses;
-use crate::admin::topic::offsets::delete_before;
 use crate::declarations::acls::{self, AclPlan};
 use crate::failure::Failure;
-use ottla_client::{Isolation, Start};
+use crate::topic_requests::delete_before;
+use ottla_client::{Isolation, Start, TopicPartition, all_ok};
 use ottla_outbox::sql::move_offsets;
 use ottla_outbox::status::State;
 use ottla_types::acl::Permission;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -128,15 +129,17 @@ impl Exporter {
         starts: &Offsets,
         translator: &Translator<'_>,
     ) -> Result<(), Failure> {
+        let mut cuts = BTreeMap::new();
         for pair in topics.iter().filter(|pair| pair.has_policy("delete")) {
             let name = &pair.source.name;
             for (partition, start) in starts.get(name).into_iter().flatten() {
                 let start = translator.translate(name, *partition, *start);
                 if start > 0 {
-                    delete_before(&self.destination, &pair.destination, *partition, start).await?;
+                    cuts.insert(TopicPartition::new(&pair.destination.name, *partition), start);
                 }
             }
         }
+        all_ok(delete_before(&self.destination, cuts).await)?;
         Ok(())
     }
 

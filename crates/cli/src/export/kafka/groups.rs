@@ -52,10 +52,11 @@ impl Positions {
                 offsets.retain(|one| is_exported(&one.offset.topic, one.offset.partition));
                 positions.committed.insert(id, offsets);
             }
-            for group in groups.iter().filter(|group| group.is_share) {
-                let mut starts = share_offsets::starts(client, &group.id).await?;
+            let shared = groups.iter().filter(|group| group.is_share).map(|group| group.id.clone());
+            for (id, starts) in share_offsets::starts(client, shared.collect()).await {
+                let mut starts = starts?;
                 starts.retain(|start| is_exported(&start.topic, start.partition));
-                positions.shared.insert(group.id.clone(), starts);
+                positions.shared.insert(id, starts);
             }
             positions.committed.retain(|_, offsets| !offsets.is_empty());
             positions.shared.retain(|_, starts| !starts.is_empty());

@@ -4,8 +4,8 @@
 
 use super::leaders::await_topics;
 use super::offset_map::{Stretch, Translation};
-use crate::declarations::topics::requests::{self, NewTopic};
 use crate::failure::Failure;
+use crate::topic_requests::{self, NewTopic};
 use ottla_client::{Client, Consumer, Isolation, Producer, ProducerOptions, Record, Start};
 use ottla_wire::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -105,7 +105,7 @@ impl Journal {
         let config = [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")];
         let config = config.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
         let topic = NewTopic { name: name.clone(), partitions: Some(1), replication_factor: None, config };
-        match requests::create(client, &[topic], false).await {
+        match topic_requests::create(client, &[topic], false).await.check() {
             Err(refusal) if refusal.failure.code() != Some(ErrorCode::TOPIC_ALREADY_EXISTS) => {
                 return Err(refusal.into());
             }

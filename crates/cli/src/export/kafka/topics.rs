@@ -4,14 +4,12 @@ use super::Exporter;
 use super::journal::{self, Entry, Journal};
 use super::leaders::{await_topics, by_name};
 use crate::arguments::position::now_ms;
-use crate::declarations::topics::requests::{self, LiveSettings, NewTopic, Refusal};
 use crate::failure::Failure;
-use futures_util::{StreamExt, TryStreamExt, stream};
-use ottla_client::{Client, Isolation, Start, Topic};
+use crate::topic_requests::{self, LiveSettings, NewTopic, Refusal};
+use ottla_client::{Client, Isolation, Start, Topic, all_ok};
 use ottla_wire::ErrorCode;
 use std::collections::BTreeMap;
 
-const TOPICS_AT_ONCE: usize = 32;
 /// These decide which records a topic has, so the copy gets them even if the source inherits them from its broker.
 const PINNED_SETTINGS: [&str; 10] = [
     "cleanup.policy",
@@ -80,12 +78,12 @@ impl Exporter {
         phase: Phase,
     ) -> Result<Vec<TopicPair>, Failure> {
         let sources = self.selected_topics().await?;
-        let mut settings = requests::describe(&self.source, &names(&sources)).await?;
+        let mut settings = topic_requests::describe(&self.source, &names(&sources)).await?;
         let mut existing = by_name(self.destination.topics().await?);
         existing.retain(|name, _| settings.contains_key(name));
         self.check_copies(journal, &sources, &existing).await?;
         let described = Vec::from_iter(existing.keys().chain([&journal.name]).map(String::as_str));
-        let mut current = requests::describe(&self.destination, &described).await?;
+        let mut current = topic_requests::describe(&self.destination, &described).await?;
         // Every topic shows all the keys that its cluster knows.
         let known = current.remove(&journal.name).unwrap_or_default();
         let (mut created, mut altered, mut grown) = (Vec::new(), Vec::new(), Vec::new());
@@ -113,9 +111,9 @@ impl Exporter {
                 grown.push((name.clone(), count));
             }
         }
-        requests::create(&self.destination, &created, false).await.map_err(explain)?;
-        requests::alter(&self.destination, &altered, false).await.map_err(explain)?;
-        requests::grow(&self.destination, &grown, false).await.map_err(explain)?;
+        topic_requests::create(&self.destination, &created, false).await.check().map_err(explain)?;
+        topic_requests::alter(&self.destination, &altered, false).await.check().map_err(explain)?;
+        topic_requests::grow(&self.destination, &grown, false).await.check().map_err(explain)?;
 
         let counts =
             Vec::from_iter(sources.iter().map(|topic| (topic.name.as_str(), topic.partitions.len())));
@@ -218,9 +216,10 @@ pub(super) async fn offsets(
     start: Start,
     isolation: Isolation,
 ) -> Result<Offsets, Failure> {
-    let of_topic = async |topic: &Topic| {
-        let partitions = Vec::from_iter(topic.partitions.keys().copied());
-        Ok((topic.name.clone(), client.start_offsets(&topic.name, &partitions, start, isolation).await?))
-    };
-    stream::iter(topics).map(of_topic).buffer_unordered(TOPICS_AT_ONCE).try_collect().await
+    let partitions = Vec::from_iter(topics.flat_map(Topic::all_partitions));
+    let mut offsets = Offsets::new();
+    for (at, offset) in all_ok(client.offsets(&partitions, start, isolation).await)? {
+        offsets.entry(at.topic.to_string()).or_default().insert(at.partition, offset);
+    }
+    Ok(offsets)
 }

@@ -1,6 +1,6 @@
 //! Reads whole topics to find the records that the filters select.
 
-use crate::arguments::position::{PartitionOffset, Position};
+use crate::arguments::position::{PartitionOffsets, Position};
 use crate::failure::Failure;
 use crate::records::selector::Selector;
 use crate::registry::decoder::RecordPart;
@@ -66,20 +66,21 @@ impl<'a> Search<'a> {
         mut visit: impl FnMut(ConsumedRecord, bool),
     ) -> Result<Offsets, Failure> {
         let bounds = self.bounds(topic, isolation).await?;
-        let ends = Offsets::from_iter(bounds.iter().map(|at| (at.partition, at.end)));
+        let ends = Offsets::from_iter(bounds.iter().map(|(at, bounds)| (at.partition, bounds.end)));
         let mut consumer = Consumer::new(self.client, isolation);
-        for at in &bounds {
-            let start = starts.get(&at.partition).map_or(at.earliest, |start| at.earliest.max(*start));
-            consumer.assign(&topic.name, at.partition, start);
+        for (at, bounds) in bounds {
+            let start =
+                starts.get(&at.partition).map_or(bounds.earliest, |start| bounds.earliest.max(*start));
+            consumer.assign_range(at, start..bounds.end);
         }
-        while remove_finished(&mut consumer, &ends) {
+        while !consumer.is_empty() {
             let records = match consumer.poll(POLL_TIME).await {
                 Err(error) if is_out_of_range(&error) && self.skip_deleted(&mut consumer, topic).await? => {
                     continue;
                 }
                 polled => polled?,
             };
-            for record in records.into_iter().filter(|record| record.offset < ends[&record.partition]) {
+            for record in records {
                 let is_match = self.selector.select(&record).await?.is_some();
                 visit(record, is_match);
             }
@@ -87,32 +88,18 @@ impl<'a> Search<'a> {
         Ok(ends)
     }
 
-    async fn bounds(&self, topic: &Topic, isolation: Isolation) -> Result<Vec<PartitionOffset>, Failure> {
-        let partitions = Vec::from_iter(topic.partitions.keys().copied());
-        Position::END.resolve(self.client, &topic.name, &partitions, isolation).await
+    async fn bounds(&self, topic: &Topic, isolation: Isolation) -> Result<PartitionOffsets, Failure> {
+        Position::END.resolve(self.client, &topic.all_partitions(), isolation).await
     }
 
     /// Moves past the records that retention has deleted meanwhile. Returns whether there were any.
     async fn skip_deleted(&self, consumer: &mut Consumer, topic: &Topic) -> Result<bool, Failure> {
-        let bounds = self.bounds(topic, Isolation::ReadUncommitted).await?;
-        let starts = Offsets::from_iter(bounds.iter().map(|at| (at.partition, at.earliest)));
-        let mut overtaken = consumer.positions();
-        overtaken.retain(|at| at.offset < starts[&at.partition]);
-        for at in &overtaken {
-            consumer.assign(&topic.name, at.partition, starts[&at.partition]);
+        let before = consumer.positions();
+        for (at, bounds) in self.bounds(topic, Isolation::ReadUncommitted).await? {
+            consumer.skip_to(&at, bounds.earliest);
         }
-        Ok(!overtaken.is_empty())
+        Ok(consumer.positions() != before)
     }
-}
-
-/// Stops reading the partitions that have reached their end. Returns whether others remain.
-fn remove_finished(consumer: &mut Consumer, ends: &Offsets) -> bool {
-    let (finished, others): (Vec<_>, Vec<_>) =
-        consumer.positions().into_iter().partition(|at| at.offset >= ends[&at.partition]);
-    for at in finished {
-        consumer.remove(&at.topic, at.partition);
-    }
-    !others.is_empty()
 }
 
 /// The keys of a topic whose latest committed value matches.

@@ -10,12 +10,15 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
-use tokio::sync::mpsc;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc};
 
-/// Chunks that may wait to be sent before reading pauses.
-const CHUNKS_AHEAD: usize = 10_000;
+/// Reading pauses when the chunks that wait to be sent take this much memory.
+const BYTES_AHEAD: u32 = 8 << 20;
+/// The memory of a chunk besides its content, including that of its record later.
+const CHUNK_OVERHEAD_BYTES: usize = 400;
 /// The default limit of a broker for a whole request. It stops input without delimiters from filling the memory.
-const LARGEST_CHUNK_MIB: u64 = 100;
+pub(super) const LARGEST_CHUNK_MIB: u64 = 100;
 const BOM: &[u8] = "\u{feff}".as_bytes();
 
 /// Where a record ends.
@@ -51,7 +54,50 @@ pub(super) struct Input {
     pub(super) total_bytes: Option<u64>,
 }
 
-type ChunkSender = mpsc::Sender<Result<Chunk, Failure>>;
+/// The chunks that have been read. A failure is the last item.
+pub(super) struct ChunkReceiver {
+    chunks: mpsc::UnboundedReceiver<Result<Chunk, Failure>>,
+    free_bytes: Arc<Semaphore>,
+}
+
+struct ChunkSender {
+    chunks: mpsc::UnboundedSender<Result<Chunk, Failure>>,
+    free_bytes: Arc<Semaphore>,
+    runtime: Handle,
+}
+
+impl Chunk {
+    /// What it counts towards [`BYTES_AHEAD`]. A larger one waits until it is alone.
+    fn weight(&self) -> u32 {
+        u32::try_from(self.content.len() + CHUNK_OVERHEAD_BYTES)
+            .map_or(BYTES_AHEAD, |bytes| bytes.min(BYTES_AHEAD))
+    }
+}
+
+impl ChunkReceiver {
+    /// Waits for a chunk, and adds all that are there. Returns false at the end of the input.
+    pub(super) async fn receive(&mut self, chunks: &mut Vec<Result<Chunk, Failure>>) -> bool {
+        let count = self.chunks.recv_many(chunks, usize::MAX).await;
+        let received = chunks.iter().rev().take(count).flatten();
+        self.free_bytes.add_permits(received.map(|chunk| chunk.weight() as usize).sum());
+        count > 0
+    }
+}
+
+impl Drop for ChunkReceiver {
+    fn drop(&mut self) {
+        self.free_bytes.close();
+    }
+}
+
+impl ChunkSender {
+    /// Blocks until there is room. Returns false if the command has ended.
+    fn send(&self, chunk: Chunk) -> bool {
+        let room = self.free_bytes.try_acquire_many(chunk.weight());
+        let room = room.or_else(|_| self.runtime.block_on(self.free_bytes.acquire_many(chunk.weight())));
+        room.map(|room| room.forget()).is_ok() && self.chunks.send(Ok(chunk)).is_ok()
+    }
+}
 
 impl Input {
     /// Fails if a file is missing, before anything is sent.
@@ -67,16 +113,19 @@ impl Input {
         Ok(Input { files: files.to_vec(), split, is_exact, total_bytes })
     }
 
-    /// Starts to read. A failure is the last item.
-    pub(super) fn spawn(self) -> mpsc::Receiver<Result<Chunk, Failure>> {
-        let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
+    /// Starts to read.
+    pub(super) fn spawn(self) -> ChunkReceiver {
+        let (sender, chunks) = mpsc::unbounded_channel();
+        let free_bytes = Arc::new(Semaphore::new(BYTES_AHEAD as usize));
+        let sender =
+            ChunkSender { chunks: sender, free_bytes: Arc::clone(&free_bytes), runtime: Handle::current() };
         std::thread::spawn(move || {
             if let Err(failure) = self.read_all(&sender) {
                 // The command may have ended already.
-                let _ = sender.blocking_send(Err(failure));
+                let _ = sender.chunks.send(Err(failure));
             }
         });
-        chunks
+        ChunkReceiver { chunks, free_bytes }
     }
 
     fn read_all(&self, sender: &ChunkSender) -> Result<(), Failure> {
@@ -164,7 +213,7 @@ impl Chunker<'_> {
                 ));
             }
             let chunk = self.chunk(content, number, (LARGEST_CHUNK_MIB << 20) - limited.limit());
-            if self.sender.blocking_send(Ok(chunk)).is_err() || (delimiter_bytes == 0 && json.is_none()) {
+            if !self.sender.send(chunk) || (delimiter_bytes == 0 && json.is_none()) {
                 break;
             }
         }

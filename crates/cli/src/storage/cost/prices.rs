@@ -1,5 +1,6 @@
 //! AWS's list prices, and the file that replaces them.
 
+use crate::arguments::bounded;
 use crate::failure::Failure;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,7 +22,8 @@ impl Prices {
     pub(super) fn read(file: Option<&Path>) -> Result<Prices, Failure> {
         let Some(file) = file else { return Ok(Prices::defaults()) };
         let refused = |why: String| Failure::usage(format!("--prices {}: {why}", file.display()));
-        let bytes = std::fs::read(file).map_err(|error| refused(error.to_string()))?;
+        let bytes =
+            bounded::read_file(file, bounded::SMALL_FILE_MIB).map_err(|error| refused(error.to_string()))?;
         let text = ottla_text::decode("", &bytes).map_err(|error| refused(error.to_string()))?;
         Prices::parse(&text).map_err(refused)
     }
