@@ -57,6 +57,7 @@ mod tests {
         for (now, moving) in [(start, 5), (later, 6)] {
             let waiting = vec![(0, 5), (1, moving)];
             let topic = TopicLag {
+                partitions: 1,
                 topic: "t".to_owned(),
                 lag: 9,
                 uncommitted: 0,
@@ -66,7 +67,14 @@ mod tests {
             };
             progress.sample(
                 now,
-                &[GroupLag { id: "g".to_owned(), state: "Stable", members: 1, topics: vec![topic] }],
+                &[GroupLag {
+                    id: "g".to_owned(),
+                    state: "Stable",
+                    members: 1,
+                    group_type: "classic",
+                    protocol_type: String::new(),
+                    topics: vec![topic],
+                }],
             );
         }
         let seconds = |position| progress.standstill(later, "g", "t", position).map(|time| time.as_secs());
