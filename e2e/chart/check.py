@@ -72,7 +72,8 @@ def make_secrets():
         subprocess.run(command, cwd=SCRATCH, check=True, capture_output=True)
 
     signed = ["-CA", "ca.crt", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE"]
-    certificate("ca")
+    # Python refuses a CA without this extension.
+    certificate("ca", "-addext", "keyUsage=critical,keyCertSign")
     certificate("client", *signed)
     certificate("database", *signed, "-addext", "subjectAltName=DNS:localhost")
     certificate("tls", *signed, "-addext", f"subjectAltName=DNS:ottla.{DOMAIN},DNS:*.ottla-nodes.{DOMAIN},DNS:*.kafka.example")
