@@ -16,8 +16,8 @@ use std::fmt::Debug;
 
 /// The keys in one request, unless a [`Batch`] has its own limit.
 const KEYS_PER_REQUEST: usize = 1000;
-/// The unanswered requests to one broker.
-const REQUESTS_IN_FLIGHT: usize = 32;
+/// The unanswered requests to one broker. One before Kafka 3.0 takes a single group in each.
+const REQUESTS_IN_FLIGHT: usize = 100;
 
 /// The result for each key.
 pub type Results<K, V> = BTreeMap<K, Result<V, ClientError>>;
