@@ -152,7 +152,7 @@ fn paths(is_wanted: impl Fn(Right) -> bool) -> String {
 fn these_routes_and_no_others_need_no_right() {
     assert_eq!(
         paths(|right| right == Right::Public),
-        "/health /ready /style.css /site.css /site.js /console.js /icon.svg /login"
+        "/health /ready /leader /style.css /site.css /site.js /console.js /icon.svg /login"
     );
     assert_eq!(
         paths(|right| right == Right::Login),
