@@ -196,6 +196,9 @@ mod tests {
             r#"customer={"country":"CZ"}"#,
             "tag=<b>",
             "empty=",
+            "note!='a b=c'",
+            "code>'1,500'",
+            "at<2026-01-31T12:30",
             "url=/a?b=c",
             "id=7 and paid=true",
             "id=8 OR paid=true",
@@ -247,6 +250,16 @@ mod tests {
             "select(.id==7)",
             "not id=7",
             "id=7 and",
+            "id=7 rate>1",
+            "id=7, rate > 1",
+            "id=7;paid=true",
+            "price>1,500",
+            "price>1.500,00",
+            "price<1 500",
+            "price>=$15",
+            "price>15k",
+            "price>.5",
+            "price>010",
         ] {
             assert!(filter.parse::<Filter>().is_err(), "{filter}");
         }

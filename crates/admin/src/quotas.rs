@@ -92,15 +92,14 @@ pub fn suspicious_name(entity_type: &str, name: &str) -> Option<String> {
     Some(format!("quotas take a user name without the principal type: {user:?}, not {name:?}"))
 }
 
-/// Parses a limit. A byte rate may have a unit, as in `10MiB` or `10 MB/s`: `without_unit` converts the value of a
-/// configuration key, given the key's name.
+/// Parses a limit. A byte rate may have a unit, as in `10MiB` or `10 MB/s`.
 ///
 /// # Errors
 /// The text is no number above 0.
-pub fn parse_limit(key: &str, text: &str, without_unit: fn(&str, &str) -> String) -> Result<f64, String> {
+pub fn parse_limit(key: &str, text: &str) -> Result<f64, String> {
     let amount = text.trim().trim_end_matches("/s");
     let (number, example) = match is_byte_rate(key) {
-        true => (without_unit("rate.bytes", amount), "1048576 or 10MiB"),
+        true => (crate::units::without_unit("rate.bytes", amount), "1048576 or 10MiB"),
         false => (amount.to_owned(), "50"),
     };
     let limit = number.parse().ok().filter(|limit: &f64| limit.is_finite() && *limit > 0.0);

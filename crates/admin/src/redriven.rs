@@ -92,18 +92,22 @@ impl RedrivenOffsets {
         words.reverse();
         words.join(" ")
     }
+}
 
-    /// The request that stores these offsets. It identifies the topic by name only, without its id.
-    pub fn commit(&self, topic: &str, partition_index: i32) -> OffsetCommitRequest {
-        let partitions = vec![OffsetCommitRequestPartition {
-            partition_index,
-            committed_offset: self.ranges.values().next_back().copied().unwrap_or(0),
-            committed_metadata: Some(self.to_metadata().into()),
-            ..Default::default()
-        }];
-        let topics = vec![OffsetCommitRequestTopic { name: topic.into(), partitions, ..Default::default() }];
-        OffsetCommitRequest { group_id: group_of(topic).into(), topics, ..Default::default() }
-    }
+/// The request that stores the offsets of these partitions. It identifies the topic by name only, without its id.
+pub fn commit<'a>(
+    topic: &str,
+    partitions: impl IntoIterator<Item = (i32, &'a RedrivenOffsets)>,
+) -> OffsetCommitRequest {
+    let partition = |(partition_index, offsets): (i32, &RedrivenOffsets)| OffsetCommitRequestPartition {
+        partition_index,
+        committed_offset: offsets.ranges.values().next_back().copied().unwrap_or(0),
+        committed_metadata: Some(offsets.to_metadata().into()),
+        ..Default::default()
+    };
+    let partitions = partitions.into_iter().map(partition).collect();
+    let topics = vec![OffsetCommitRequestTopic { name: topic.into(), partitions, ..Default::default() }];
+    OffsetCommitRequest { group_id: group_of(topic).into(), topics, ..Default::default() }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Times as users write them. One that would silently mean something else is refused.
 
-use jiff::civil::DateTime;
+use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 use std::ops::Range;
@@ -10,6 +10,8 @@ pub const TIME_FORMS: &str =
     "a time in 1970 or later, such as now, -15m, -7d, 2026-01-31T12:00Z or @MILLISECONDS";
 /// The years 2001 to 2099, in seconds since 1970.
 const RECENT_SECONDS: Range<i64> = 1_000_000_000..4_102_444_800;
+/// A number without `@` counts as milliseconds only in the years 1990 to 2099. `202701041030` would be in 1976.
+const PLAUSIBLE_MILLIS: Range<i64> = 631_152_000_000..RECENT_SECONDS.end * 1000;
 const UNITS: [(&str, i64); 4] =
     [("seconds", 1), ("milliseconds", 1_000), ("microseconds", 1_000_000), ("nanoseconds", 1_000_000_000)];
 
@@ -23,6 +25,43 @@ pub fn parse_time_at(text: &str, now: Timestamp) -> Result<i64, String> {
     if text.starts_with('@') { check_milliseconds(millis) } else { Ok(millis) }
 }
 
+/// As [`parse_time_at`], for a field that takes no offsets, so that milliseconds need no `@`.
+///
+/// # Errors
+/// Those of [`parse_time_at`], or it is a number that is more likely something else, such as `20270104` or `1030`.
+pub fn parse_time_field(text: &str, now: Timestamp) -> Result<i64, String> {
+    match text.parse::<i64>() {
+        Ok(millis) if millis == 0 || PLAUSIBLE_MILLIS.contains(&millis) => Ok(millis),
+        Ok(number) => Err(match (as_recent_date(number), check_milliseconds(number)) {
+            (Some(date), _) => format!("write the date as {date}"),
+            (None, Err(other_unit)) => other_unit,
+            (None, Ok(_)) => format!("expected {TIME_FORMS}"),
+        }),
+        Err(_) => parse_time_at(text, now),
+    }
+}
+
+/// The last millisecond of a range that ends with this field. A date includes its day.
+///
+/// # Errors
+/// Those of [`parse_time_field`].
+pub fn parse_end_field(text: &str, now: Timestamp) -> Result<i64, String> {
+    match date_alone(text) {
+        Some(date) => parse_time_field(&format!("{date}T23:59:59.999"), now),
+        None => parse_time_field(text, now),
+    }
+}
+
+/// The date, if the text is in the form `2026-01-31`.
+pub fn date_alone(text: &str) -> Option<Date> {
+    text.parse::<Date>().ok().filter(|date| date.to_string() == text)
+}
+
+/// The date, if the number is one of this century in the form `20260131`.
+pub fn as_recent_date(number: i64) -> Option<Date> {
+    (20_000_101..21_000_101).contains(&number).then(|| number.to_string().parse().ok())?
+}
+
 /// The date and time, if the text names no zone.
 pub fn without_zone(text: &str) -> Option<DateTime> {
     // The parser of civil times ignores an offset and the name of a zone.
@@ -31,7 +70,7 @@ pub fn without_zone(text: &str) -> Option<DateTime> {
 }
 
 /// As [`parse_time_at`], for any time, even one before 1970.
-pub fn time_at(text: &str, now: Timestamp) -> Option<i64> {
+fn time_at(text: &str, now: Timestamp) -> Option<i64> {
     if let Some(usual) = usual_spelling(text) {
         return time_at(&usual, now);
     }
@@ -104,6 +143,22 @@ mod tests {
         ] {
             assert_eq!(time_at(text, now), Some(millis), "{text}");
         }
+    }
+
+    #[test]
+    fn a_number_in_a_field_is_a_time_only_if_that_is_plausible() {
+        let parse = |text| parse_time_field(text, Timestamp::UNIX_EPOCH);
+        assert_eq!(["0", "1799058600000", "@1030"].map(parse), [Ok(0), Ok(1_799_058_600_000), Ok(1030)]);
+        assert_eq!(parse("20270104"), Err("write the date as 2027-01-04".to_owned()));
+        for mistake in ["1030", "2027", "202701041030", "20270104103000", "1799058600", "-1"] {
+            assert!(parse(mistake).is_err(), "{mistake}");
+        }
+    }
+
+    #[test]
+    fn an_end_date_includes_its_day() {
+        let parse = |text| parse_end_field(text, Timestamp::UNIX_EPOCH);
+        assert_eq!(["1970-01-01", "1970-01-01 00:00"].map(parse), [Ok(86_399_999), Ok(0)]);
     }
 
     #[test]

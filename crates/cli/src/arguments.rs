@@ -18,7 +18,7 @@ pub(crate) fn name_and_value(text: &str) -> Result<(String, String), String> {
 /// The same for a configuration key, whose value may have a unit.
 pub(crate) fn config_entry(text: &str) -> Result<(String, String), String> {
     let (name, value) = name_and_value(text)?;
-    let value = ottla_node::without_unit(&name, &value);
+    let value = ottla_admin::units::without_unit(&name, &value);
     Ok((name, value))
 }
 

@@ -60,7 +60,7 @@ pub use group::{GroupConsumer, GroupOptions};
 pub use murmur::partition_of;
 pub use offsets::{CommittedOffset, Start};
 pub use ottla_wire::codec::Compression;
-pub use producer::{Producer, ProducerOptions, RecordMetadata};
+pub use producer::{Producer, ProducerOptions, RecordMetadata, RecordsByTopic};
 pub use record::{ConsumedRecord, Header, Record};
 pub use security::{Properties, Security, SecurityError};
 

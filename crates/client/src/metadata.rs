@@ -1,13 +1,13 @@
 //! Looking up brokers, topics and leaders: the Metadata request.
 
-use crate::batch::{Batch, BatchResults, Destination, Results, only};
+use crate::batch::{Batch, BatchResults, Destination, Results, all_ok, only};
 use crate::client::Client;
 use crate::cluster::{Node, Topic};
 use crate::error::{ClientError, check};
 use ottla_wire::messages::metadata_request::MetadataRequestTopic;
 use ottla_wire::messages::metadata_response::MetadataResponseTopic;
 use ottla_wire::messages::{MetadataRequest, MetadataResponse};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 struct FindTopics<'a> {
@@ -44,12 +44,28 @@ impl Client {
 
     /// As [`Client::topic`], retried until every partition has a leader.
     pub async fn ready_topic(&self, name: &str, create: bool) -> Result<Topic, ClientError> {
+        let mut topics = self.ready_topics(&[name.to_owned()], create).await?;
+        Ok(Arc::unwrap_or_clone(topics.remove(name).expect("there is an entry for each name")))
+    }
+
+    /// The same for many topics.
+    pub(crate) async fn ready_topics(
+        &self,
+        names: &[String],
+        create: bool,
+    ) -> Result<BTreeMap<String, Arc<Topic>>, ClientError> {
         let ready = || async move {
-            let topic = self.topic(name, create).await?;
-            topic.partitions.keys().try_for_each(|partition| topic.leader(*partition).map(drop))?;
-            Ok(topic)
+            let topics = all_ok(self.shared_topics(names.iter().cloned(), create).await)?;
+            for topic in topics.values() {
+                topic.partitions.keys().try_for_each(|partition| topic.leader(*partition).map(drop))?;
+            }
+            Ok(topics)
         };
-        self.retrying(&format!("topic {name:?} to have leaders"), ready).await
+        let what = match names {
+            [name] => format!("topic {name:?} to have leaders"),
+            _ => "the topics to have leaders".to_owned(),
+        };
+        self.retrying(&what, ready).await
     }
 
     /// All topics, from the broker, sorted by name.

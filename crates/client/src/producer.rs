@@ -4,8 +4,9 @@
 //! once. A batch is sent again with the same sequence number until the broker responds, so a lost response causes no
 //! duplicates.
 
+use crate::batch::all_ok;
 use crate::client::{Client, millis};
-use crate::cluster::{Coordinator, Node, Topic};
+use crate::cluster::{Coordinator, Node, Topic, TopicPartition};
 use crate::error::{ClientError, check, check_with};
 use crate::murmur;
 use crate::record::{BatchHead, Record, encode_batch};
@@ -69,7 +70,7 @@ pub struct Producer {
 pub(crate) struct Transaction {
     /// Whether the cluster has transaction version 2: Produce and TxnOffsetCommit add to the transaction by themselves.
     pub(crate) adds_by_itself: bool,
-    pub(crate) partitions: BTreeSet<(String, i32)>,
+    pub(crate) partitions: BTreeSet<TopicPartition>,
     pub(crate) groups: BTreeSet<String>,
 }
 
@@ -79,9 +80,12 @@ impl Transaction {
     }
 }
 
+/// Records by topic, each with its partition unless the producer chooses it.
+pub type RecordsByTopic = BTreeMap<String, Vec<(Option<i32>, Record)>>;
+
 /// A batch to be sent, and the indexes of the caller's records in it.
 struct Outgoing {
-    partition: i32,
+    at: TopicPartition,
     bytes: Bytes,
     records: Vec<usize>,
 }
@@ -157,27 +161,46 @@ impl Producer {
         topic: &str,
         records: Vec<(Option<i32>, Record)>,
     ) -> Result<Vec<RecordMetadata>, ClientError> {
+        let mut placed = self.send_all(RecordsByTopic::from([(topic.to_owned(), records)])).await?;
+        Ok(placed.remove(topic).unwrap_or_default())
+    }
+
+    /// As [`Producer::send_each`], for many topics, which share their requests too.
+    pub async fn send_all(
+        &mut self,
+        records: RecordsByTopic,
+    ) -> Result<BTreeMap<String, Vec<RecordMetadata>>, ClientError> {
         self.check_usable()?;
-        let found = self.client.ready_topic(topic, true).await?;
-        let mut queues = self.batches(&found, records)?;
-        self.join_transaction(topic, queues.keys().copied().collect()).await?;
-        let mut placed = Vec::new();
-        while queues.values().any(|queue| !queue.is_empty()) {
-            let round: Vec<Outgoing> = queues.values_mut().filter_map(VecDeque::pop_front).collect();
+        let names = Vec::from_iter(records.keys().cloned());
+        let topics = self.client.ready_topics(&names, true).await?;
+        let mut queues = Vec::new();
+        for (name, records) in records {
+            queues.extend(self.batches(&topics[&name], records)?);
+        }
+        self.join_transaction(queues.iter().filter_map(|queue| Some(queue.front()?.at.clone())).collect())
+            .await?;
+        let mut placed = BTreeMap::from_iter(names.iter().map(|name| (name.as_str(), Vec::new())));
+        while queues.iter().any(|queue| !queue.is_empty()) {
+            let round: Vec<Outgoing> = queues.iter_mut().filter_map(VecDeque::pop_front).collect();
             let sent =
-                self.client.retrying("records to be acknowledged", || self.send_round(topic, &round)).await;
+                self.client.retrying("records to be acknowledged", || self.send_round(&names, &round)).await;
             let offsets = sent.map_err(|error| self.breaks(error))?;
-            for batch in round {
-                let base = offsets.get(&batch.partition).copied().unwrap_or(-1);
+            for Outgoing { at, records, .. } in round {
+                let base = offsets.get(&at).copied().unwrap_or(-1);
                 let place = |(delta, record)| {
                     let offset = if base < 0 { -1 } else { base + delta };
-                    (record, RecordMetadata { partition: batch.partition, offset })
+                    (record, RecordMetadata { partition: at.partition, offset })
                 };
-                placed.extend((0_i64..).zip(batch.records).map(place));
+                if let Some(of_topic) = placed.get_mut(&*at.topic) {
+                    of_topic.extend((0_i64..).zip(records).map(place));
+                }
             }
         }
-        placed.sort_by_key(|(record, _)| *record);
-        Ok(placed.into_iter().map(|(_, placed)| placed).collect())
+        let in_order = |(name, mut placed): (&str, Vec<(usize, RecordMetadata)>)| {
+            placed.sort_by_key(|(record, _)| *record);
+            (name.to_owned(), placed.into_iter().map(|(_, placed)| placed).collect())
+        };
+        Ok(placed.into_iter().map(in_order).collect())
     }
 
     fn check_usable(&self) -> Result<(), ClientError> {
@@ -206,7 +229,7 @@ impl Producer {
         &mut self,
         topic: &Topic,
         records: Vec<(Option<i32>, Record)>,
-    ) -> Result<BTreeMap<i32, VecDeque<Outgoing>>, ClientError> {
+    ) -> Result<Vec<VecDeque<Outgoing>>, ClientError> {
         let count = topic.partitions.len() as i32;
         self.spread = self.spread.wrapping_add(1);
         let turn = (self.spread % topic.partitions.len().max(1)) as i32;
@@ -218,11 +241,7 @@ impl Producer {
             chosen.entry(partition.unwrap_or_else(by_key)).or_default().push((place, record));
         }
         chosen.keys().try_for_each(|partition| topic.leader(*partition).map(drop))?;
-        let mut queues = BTreeMap::new();
-        for (partition, records) in chosen {
-            queues.insert(partition, self.cut(&topic.name, partition, records)?);
-        }
-        Ok(queues)
+        chosen.into_iter().map(|(partition, records)| self.cut(&topic.name, partition, records)).collect()
     }
 
     /// Divides one partition's records into batches.
@@ -251,51 +270,58 @@ impl Producer {
             };
             *sequence = sequence_after(*sequence, batch.len() as i32);
             let (places, records): (Vec<usize>, Vec<Record>) = batch.into_iter().unzip();
-            queue.push_back(Outgoing { partition, bytes: encode_batch(&head, &records)?, records: places });
+            let at = TopicPartition::new(topic, partition);
+            queue.push_back(Outgoing { at, bytes: encode_batch(&head, &records)?, records: places });
         }
         Ok(queue)
     }
 
-    /// Sends one batch per partition to the current leaders; returns the base offset of each partition's batch.
-    async fn send_round(&self, topic: &str, round: &[Outgoing]) -> Result<HashMap<i32, i64>, ClientError> {
-        let topic = self.client.topic(topic, true).await?;
-        let mut by_leader: Vec<(Node, ProduceRequest)> = Vec::new();
-        for batch in round {
-            let leader = topic.leader(batch.partition)?;
-            let place = match by_leader.iter().position(|(node, _)| *node == leader) {
-                Some(place) => place,
-                None => {
-                    by_leader.push((leader, self.produce_request(&topic)));
-                    by_leader.len() - 1
-                }
-            };
-            by_leader[place].1.topic_data[0].partition_data.push(PartitionProduceData {
-                index: batch.partition,
-                records: Some(Records::from(batch.bytes.clone())),
-                ..Default::default()
-            });
+    /// Sends one batch per partition to the current leaders; returns the base offset of each partition's batch. The
+    /// round is sorted by topic.
+    async fn send_round(
+        &self,
+        names: &[String],
+        round: &[Outgoing],
+    ) -> Result<BTreeMap<TopicPartition, i64>, ClientError> {
+        let topics = all_ok(self.client.shared_topics(names.iter().cloned(), true).await)?;
+        let mut by_leader = BTreeMap::<Node, ProduceRequest>::new();
+        for Outgoing { at, bytes, .. } in round {
+            let topic = &topics[&*at.topic];
+            let request =
+                by_leader.entry(topic.leader(at.partition)?).or_insert_with(|| self.produce_request());
+            let records = Some(Records::from(bytes.clone()));
+            let data = PartitionProduceData { index: at.partition, records, ..Default::default() };
+            match request.topic_data.last_mut().filter(|last| last.name == *at.topic) {
+                Some(last) => last.partition_data.push(data),
+                None => request.topic_data.push(TopicProduceData {
+                    name: (*at.topic).into(),
+                    topic_id: topic.id,
+                    partition_data: vec![data],
+                    ..Default::default()
+                }),
+            }
         }
-        let mut offsets = HashMap::new();
-        for answer in self.client.call_each(by_leader, self.produce_versions(), Duration::ZERO).await? {
-            for partition in answer.responses.iter().flat_map(|topic| &topic.partition_responses) {
-                let about = || format!("partition {} of topic {:?}", partition.index, topic.name);
+        let by_id: HashMap<_, _> = topics.values().map(|topic| (topic.id, topic.name.as_str())).collect();
+        let mut offsets = BTreeMap::new();
+        let responses = self.client.call_each(by_leader, self.produce_versions(), Duration::ZERO).await?;
+        for topic in responses.iter().flat_map(|response| &response.responses) {
+            // Lower versions have the topic's name, higher ones its id.
+            let name =
+                by_id.get(&topic.topic_id).filter(|_| topic.name.is_empty()).copied().unwrap_or(&topic.name);
+            for partition in &topic.partition_responses {
+                let about = || format!("partition {} of topic {name:?}", partition.index);
                 check_with(partition.error_code, "Produce", about, partition.error_message.as_deref())?;
-                offsets.insert(partition.index, partition.base_offset);
+                offsets.insert(TopicPartition::new(name, partition.index), partition.base_offset);
             }
         }
         Ok(offsets)
     }
 
-    fn produce_request(&self, topic: &Topic) -> ProduceRequest {
+    fn produce_request(&self) -> ProduceRequest {
         ProduceRequest {
             transactional_id: self.options.transactional_id.as_deref().map(Into::into),
             acks: -1,
             timeout_ms: millis(self.client.options().request_timeout),
-            topic_data: vec![TopicProduceData {
-                name: topic.name.as_str().into(),
-                topic_id: topic.id,
-                ..Default::default()
-            }],
             ..Default::default()
         }
     }

@@ -9,8 +9,10 @@
 //! ```
 
 use crate::batch::all_ok;
+use crate::batch::by_topic;
 use crate::client::Client;
 use crate::cluster::Coordinator;
+use crate::cluster::TopicPartition;
 use crate::commit::{GroupOffset, Membership};
 use crate::error::{ClientError, check};
 use crate::producer::{Producer, Transaction};
@@ -130,38 +132,41 @@ impl Producer {
     /// Sends partitions that are new in the transaction to the coordinator, if Produce does not add them itself.
     pub(crate) async fn join_transaction(
         &mut self,
-        topic: &str,
-        partitions: Vec<i32>,
+        mut fresh: Vec<TopicPartition>,
     ) -> Result<(), ClientError> {
         let Some(transaction) = &mut self.transaction else { return Ok(()) };
-        let is_new = |partition: &i32| transaction.partitions.insert((topic.to_owned(), *partition));
-        let fresh: Vec<i32> = partitions.into_iter().filter(is_new).collect();
+        fresh.retain(|at| transaction.partitions.insert(at.clone()));
         if fresh.is_empty() || transaction.adds_by_itself {
             return Ok(());
         }
         let what = "partitions to join the transaction";
-        let added = self.client.retrying(what, || self.add_partitions_once(topic, &fresh)).await;
+        let added = self.client.retrying(what, || self.add_partitions_once(&fresh)).await;
         added.map_err(|error| self.breaks(error))
     }
 
-    async fn add_partitions_once(&self, topic: &str, partitions: &[i32]) -> Result<(), ClientError> {
+    async fn add_partitions_once(&self, partitions: &[TopicPartition]) -> Result<(), ClientError> {
         let id = self.transactional_id();
         let node = self.client.coordinator(Coordinator::Transaction, id).await?;
         let request = AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: id.into(),
             v3_and_below_producer_id: self.id.0,
             v3_and_below_producer_epoch: self.epoch.0,
-            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
-                name: topic.into(),
-                partitions: partitions.into(),
-                ..Default::default()
-            }],
+            v3_and_below_topics: by_topic(
+                partitions,
+                |name, numbers: Vec<i32>| AddPartitionsToTxnTopic {
+                    name: name.into(),
+                    partitions: numbers[..].into(),
+                    ..Default::default()
+                },
+                |at| at.partition,
+            ),
             ..Default::default()
         };
         let answer = self.client.call(node, request).await?;
         for result in &answer.results_by_topic_v3_and_below {
             for partition in &result.results_by_partition {
-                let about = || format!("partition {} of topic {:?}", partition.partition_index, topic);
+                let about =
+                    || format!("partition {} of topic {:?}", partition.partition_index, &*result.name);
                 check(partition.partition_error_code, "AddPartitionsToTxn", about)?;
             }
         }

@@ -127,6 +127,24 @@ impl Offsets {
         committed.fold((0, 0), |(count, sum), offset| (count + 1, sum.wrapping_add(offset.position.0)))
     }
 
+    /// The committed offsets of a group from the partition `first` on, each with the position of the log record that
+    /// has set it. That position changes whenever the offset does.
+    pub fn positioned_from(
+        &self,
+        group_id: &str,
+        first: Option<TopicPartition>,
+    ) -> impl Iterator<Item = (TopicPartition, &CommittedOffset, LogPosition)> {
+        let range = (first.map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded);
+        let committed =
+            self.groups.get(group_id).into_iter().flat_map(move |group| group.committed().range(range));
+        committed.map(|(at, placed)| (*at, &placed.value, placed.position))
+    }
+
+    /// The producers whose open transactions have staged an offset for a group.
+    pub fn stagers_of(&self, group_id: &str) -> impl Iterator<Item = ProducerId> {
+        self.groups.get(group_id).into_iter().flat_map(|group| group.staged().keys().copied())
+    }
+
     /// What a producer's open transaction has staged: group, partition, offset. It takes effect when the transaction
     /// commits.
     pub fn staged(

@@ -11,11 +11,10 @@ mod images;
 mod kafka;
 pub(crate) mod process;
 mod providers;
-mod units;
 
 pub use flags::{FLAG_KEYS, FlagKey, LogConfig};
-pub use units::without_unit;
 
+use ottla_admin::units::without_unit;
 use ottla_core::config::{
     ConfigError, Process, Settings, broker_key, broker_keys, check_broker_config, is_of_absent_part,
 };

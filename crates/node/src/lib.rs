@@ -17,7 +17,6 @@ pub use broker::{Broker, Builder};
 pub use config::process::{SystemMemory, system_memory};
 pub use config::{
     BadConfig, Config, Durability, FLAG_KEYS, FlagKey, Http, LogConfig, RegistryAddress, Storage,
-    without_unit,
 };
 pub use error::{BrokerFailure, StartError, TestError};
 pub use node::Preparation;

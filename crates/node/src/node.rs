@@ -192,7 +192,7 @@ impl Node {
             socket.local_addr()?,
             names.collect(),
         );
-        let app = app.with_units(crate::config::without_unit).read_only(config.http_read_only);
+        let app = app.read_only(config.http_read_only);
         let console = console.as_ref().map(register).transpose()?;
         let metrics = metrics.as_ref().map(register).transpose()?;
         let mut web = ottla_web::Web::start(console, metrics, app)?;

@@ -4,7 +4,7 @@ use crate::App;
 use crate::cookie;
 use crate::error::HttpError;
 use crate::format::url_encode;
-use crate::guard::{host, see_other};
+use crate::guard::{UNSENT, host, see_other};
 use crate::peer::{Peer, has_passed_proxy};
 use crate::request::{JSON, PageRequest};
 use crate::user::{Admission, CURRENT_USER, PageRights, Right, User};
@@ -125,8 +125,7 @@ impl RouteGuard {
         {
             return None;
         }
-        let path = parts.uri.path_and_query().filter(|_| parts.method == Method::GET);
-        let path = path.map_or("/", |path| path.as_str());
+        let path = &self.page_after_login(parts);
         if authenticator.channel(&Peer::of(parts), &parts.headers).is_ok() {
             return Some(format!("/login?next={}", url_encode(path)));
         }
@@ -136,6 +135,18 @@ impl RouteGuard {
             && !parts.headers.contains_key("sec-fetch-site");
         let host = host(&parts.headers).filter(|host| is_direct && host.port().is_some())?;
         Some(format!("https://{host}{path}"))
+    }
+
+    /// A form is not sent again after a login. The user returns to its page, which says so.
+    fn page_after_login(&self, parts: &Parts) -> String {
+        let (path, query) = (parts.uri.path(), parts.uri.query());
+        match (&parts.method, query) {
+            (&Method::GET, Some(query)) => format!("{path}?{query}"),
+            (&Method::GET, None) => path.to_owned(),
+            _ if !self.page_rights.contains_key(path) => "/".to_owned(),
+            (_, Some(query)) => format!("{path}?{query}&{UNSENT}"),
+            (_, None) => format!("{path}?{UNSENT}"),
+        }
     }
 }
 

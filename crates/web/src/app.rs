@@ -4,6 +4,7 @@ use crate::authentication::Authenticator;
 use crate::chart::{self, Chart, ChartKind};
 use crate::error::HttpError;
 use crate::history::{History, Subject};
+use crate::outcomes::Outcomes;
 use axum::http::StatusCode;
 use ottla_broker::Context;
 use ottla_broker::host::RoleEnd;
@@ -42,8 +43,7 @@ pub struct App {
     pub(crate) read_only: Option<&'static str>,
     /// Whether the broker was started with `--http-read-only`.
     pub(crate) has_read_only_flag: bool,
-    /// Converts the value that a form gives for a configuration key.
-    pub(crate) without_unit: fn(&str, &str) -> String,
+    pub(crate) outcomes: Outcomes,
     pub(crate) history: History,
     pub(crate) search_slots: Arc<Semaphore>,
     /// Serializes redrives, because concurrent ones would not detect each other's duplicates.
@@ -73,7 +73,7 @@ impl App {
         App {
             read_only: broker.is_replica().then_some("this node is a replica"),
             has_read_only_flag: false,
-            without_unit: |_, value| value.to_owned(),
+            outcomes: Outcomes::default(),
             history: History::default(),
             republishing: tokio::sync::Mutex::default(),
             search_slots: Arc::new(Semaphore::new(SEARCH_THREADS)),
@@ -95,13 +95,6 @@ impl App {
         self.read_only = self.read_only.or(is_on.then_some("the broker was started with --http-read-only"));
         self.has_read_only_flag |= is_on;
         self
-    }
-
-    /// Lets the forms accept configuration values with units, such as `7d`. `without_unit` takes the name of a key and
-    /// its value, and returns the value that the protocol takes.
-    #[must_use]
-    pub fn with_units(self, without_unit: fn(&str, &str) -> String) -> App {
-        App { without_unit, ..self }
     }
 
     /// On a secured broker, logs the security implications of a console that other machines can reach.

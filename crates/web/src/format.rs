@@ -3,7 +3,7 @@
 use bytesize::ByteSize;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use jiff::Timestamp;
-use ottla_admin::times::parse_time_at;
+use ottla_admin::times::{parse_end_field, parse_time_field};
 use ottla_microscope::hex_dump::hex_dump;
 use serde::Serialize;
 use std::borrow::Borrow;
@@ -89,11 +89,18 @@ pub(crate) fn moment(millis: impl Borrow<i64>) -> String {
     }
 }
 
-/// Parses a time as the commands do. A field for a time has no offsets, so a number needs no `@`.
+/// Parses a field with a time, in the forms that the commands take.
 pub(crate) fn parse_moment(text: &str) -> Result<i64, String> {
-    let text = text.trim();
-    let time = if text.parse::<i64>().is_ok() { format!("@{text}") } else { text.to_owned() };
-    parse_time_at(&time, Timestamp::now()).map_err(|why| format!("{text:?} is not a time: {why}"))
+    parse_time_field(text.trim(), Timestamp::now()).map_err(|why| not_a_time(text, &why))
+}
+
+/// The same for the inclusive end of a range.
+pub(crate) fn parse_last_moment(text: &str) -> Result<i64, String> {
+    parse_end_field(text.trim(), Timestamp::now()).map_err(|why| not_a_time(text, &why))
+}
+
+fn not_a_time(text: &str, why: &str) -> String {
+    format!("{:?} is not a time: {why}", text.trim())
 }
 
 /// A whole number with thousands separators: `2,004,209`.

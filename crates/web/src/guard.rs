@@ -13,6 +13,7 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use subtle::ConstantTimeEq;
@@ -24,6 +25,9 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; i
 const PROBE_PATHS: [&str; 3] = ["/health", "/ready", "/leader"];
 /// A scraper may use any host name if the server listens on more than the loopback interface.
 const METRICS_PATH: &str = "/metrics";
+
+/// The query parameter of the page after a login, if the session had ended when a form was sent.
+pub(crate) const UNSENT: &str = "unsent";
 
 /// The listener that has accepted a request.
 #[derive(Clone)]
@@ -103,7 +107,7 @@ pub(crate) fn host(headers: &HeaderMap) -> Option<Authority> {
 }
 
 /// A form that one of this server's pages sent.
-#[derive(Default)]
+#[derive(Clone, Default, Deserialize, Serialize)]
 pub(crate) struct Form(Vec<(String, String)>);
 
 impl Form {
@@ -134,6 +138,10 @@ impl Form {
     /// Parses a form, whichever site has sent it.
     pub(crate) fn parse(body: &[u8]) -> Form {
         Form(form_urlencoded::parse(body).into_owned().collect())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// A field.
@@ -183,5 +191,8 @@ pub(crate) fn check_same_origin(headers: &HeaderMap) -> Result<(), HttpError> {
 }
 
 fn refusal(why: &str) -> HttpError {
-    HttpError::new(StatusCode::FORBIDDEN, format!("{why}: go back, reload the page and try again"))
+    HttpError::new(
+        StatusCode::FORBIDDEN,
+        format!("{why}, so this request has changed nothing: go back, reload the page and try again"),
+    )
 }

@@ -30,6 +30,7 @@ mod kafka;
 mod layout;
 mod maintenance;
 mod metrics;
+mod outcomes;
 mod pages;
 mod peer;
 mod prefix;

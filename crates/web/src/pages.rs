@@ -1,6 +1,5 @@
 //! The pages of the running broker. Each file reads rows from [`crate::shard`] or the trace, and fills a template.
 
-pub(crate) mod abort;
 pub(crate) mod acls;
 pub(crate) mod clients;
 pub(crate) mod config;
@@ -25,14 +24,26 @@ pub(crate) mod topics;
 pub(crate) mod transactions;
 pub(crate) mod users;
 
-/// The most rows of a list that a page shows.
-const MAX_ROWS: usize = 1000;
+use crate::error::HttpError;
+use crate::request::PageRequest;
+use crate::shard::MAX_ROWS;
 
 /// The first [`MAX_ROWS`] rows, and the number of the others.
 fn truncate<T>(mut rows: Vec<T>) -> (Vec<T>, usize) {
     let left_out = rows.len().saturating_sub(MAX_ROWS);
     rows.truncate(MAX_ROWS);
     (rows, left_out)
+}
+
+/// The rows from `?skip=` on, the number of those after them, and the query of the next page.
+fn paginate<T>(
+    request: &PageRequest,
+    mut rows: Vec<T>,
+) -> Result<(Vec<T>, usize, Option<String>), HttpError> {
+    let skip = request.number("skip")?.unwrap_or(0).min(rows.len());
+    let (rows, left_out) = truncate(rows.split_off(skip));
+    let next = (left_out > 0).then(|| request.query_with("skip", &(skip + rows.len()).to_string()));
+    Ok((rows, left_out, next))
 }
 
 /// Whether the error code with this name is part of every healthy exchange: the first JoinGroup of a member gets its id

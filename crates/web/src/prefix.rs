@@ -14,7 +14,7 @@ use futures_util::TryStreamExt;
 use std::sync::Arc;
 
 /// How a link from the root begins. Users' text cannot contain these, because its quotes are escaped.
-const LINKS: [&str; 3] = [" href=\"/", " src=\"/", " action=\"/"];
+const LINKS: [&str; 4] = [" href=\"/", " src=\"/", " action=\"/", " formaction=\"/"];
 
 /// `prefix` is empty, or begins with a slash and does not end with one.
 pub(crate) fn serve_under(prefix: String, routes: Router) -> Router {

@@ -128,14 +128,10 @@ fn changes(table: &mut RouteTable) {
         ("/actions/delete-topic", Right::Topic(&[Delete, Describe])),
         ("/actions/reset-offsets", Right::Group("group", &[Read, Describe])),
         ("/actions/delete-group", Right::Group("group", &[Delete, Describe])),
+        // A client with WRITE can abort the transaction too, by fencing its producer.
+        ("/transaction/abort", Right::TransactionalId(&[Write, Describe])),
     ];
-    for (path, right) in actions {
-        table.get(path, right, actions::form);
-        table.post(path, right, actions::review);
-    }
-    table.post("/actions/apply", Right::InForm, actions::apply);
-    table.page("/transaction/abort", pages::abort::RIGHT, pages::abort::confirm);
-    table.post("/transaction/abort", Right::InForm, pages::abort::abort);
+    add_actions(table, &actions);
     table.post("/frames", Right::Frames, pages::frames::control);
 }
 
@@ -161,9 +157,13 @@ fn administration(table: &mut RouteTable) {
         ("/actions/configure-group", Right::Group("group", &[AlterConfigs, DescribeConfigs])),
         ("/actions/set-log-level", Right::Cluster(AlterConfigs)),
     ];
-    for (path, right) in actions {
+    add_actions(table, &actions);
+}
+
+fn add_actions(table: &mut RouteTable, actions: &[(&str, Right)]) {
+    for &(path, right) in actions {
         table.get(path, right, actions::form);
-        table.post(path, right, actions::review);
+        table.post(path, right, actions::submit.layer(DefaultBodyLimit::max(actions::MAX_FORM_BYTES)));
     }
 }
 

@@ -186,6 +186,11 @@ impl Search {
         self.total - self.cursors.iter().map(Cursor::unread_offsets).sum::<i64>()
     }
 
+    /// Whether matches have been found that did not fit into `count`.
+    pub(crate) fn has_further_matches(&self) -> bool {
+        self.cursors.iter().any(|cursor| !cursor.rows.is_empty())
+    }
+
     /// For each partition, the offset before or after which a later search continues; none if no record remains.
     pub(crate) fn continuation(&self) -> Option<Vec<i64>> {
         let end = |cursor: &Cursor| match cursor.order {

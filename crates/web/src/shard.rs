@@ -12,8 +12,12 @@ pub(crate) mod groups;
 pub(crate) mod lag;
 pub(crate) mod lag_age;
 mod lag_largest;
+mod pieces;
 pub(crate) mod records;
 pub(crate) mod redriven;
 pub(crate) mod summary;
 pub(crate) mod topics;
 pub(crate) mod transactions;
+
+/// The most rows of a list that a page shows.
+pub(crate) const MAX_ROWS: usize = 1000;

@@ -19,8 +19,6 @@ pub enum Right {
     Login,
     /// A login. The handler leaves out what the user may not describe.
     Filtered,
-    /// A login. The form names the resource, so the handler checks it, or the Kafka request that the handler sends.
-    InForm,
     /// The operation on the cluster.
     Cluster(Operation),
     /// All these operations on the topic that the parameter `topic` names.
@@ -135,7 +133,7 @@ impl User {
     pub(crate) fn needs<'a>(&self, right: &'a Right, name: &'a str) -> (&'a [Operation], Resource<'a>) {
         let is_reader = self.admission == Admission::AnonymousReader;
         match right {
-            Right::Public | Right::Login | Right::Filtered | Right::InForm => (&[], Resource::Cluster),
+            Right::Public | Right::Login | Right::Filtered => (&[], Resource::Cluster),
             Right::Subject => (&[Operation::Describe], SubjectRight::Read.acl(name).1),
             Right::Cluster(operation) => (std::slice::from_ref(operation), Resource::Cluster),
             Right::Topic(operations) => (operations, Resource::Topic(name)),

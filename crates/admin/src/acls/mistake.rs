@@ -85,9 +85,13 @@ fn in_principal(principal: &str) -> Option<Mistake> {
 }
 
 fn in_host(host: &str) -> Option<Mistake> {
-    let address = host.split_once('/').map_or(host, |(address, _)| address);
+    let (address, prefix) = host.split_once('/').unwrap_or((host, "0"));
+    let max_bits = if address.contains(':') { 128 } else { 32 };
+    let has_valid_prefix =
+        !prefix.starts_with('+') && prefix.parse::<u8>().is_ok_and(|bits| bits <= max_bits);
     let advice = match address.parse::<IpAddr>() {
         _ if host == WILDCARD => return None,
+        Ok(_) if !has_valid_prefix => format!("Use a prefix length from 0 to {max_bits}."),
         Ok(address) if address == address.to_canonical() => return None,
         Ok(address) => format!("Use the IPv4 address {}.", address.to_canonical()),
         Err(_) => "Use an IP address or a CIDR block.".to_owned(),
@@ -155,6 +159,9 @@ mod tests {
             ("User:", "*", Some(true)),
             ("alice", "*", Some(true)),
             ("User:a", "10.0.*", Some(true)),
+            ("User:a", "10.0.0.0/33", Some(true)),
+            ("User:a", "10.0.0.0/255.0.0.0", Some(true)),
+            ("User:a", "2001:db8::/64", None),
             ("User:a", "::ffff:10.0.0.1", Some(true)),
             ("User:app-*", "localhost", Some(true)),
         ] {

@@ -111,7 +111,35 @@ fn condition(text: &str) -> Result<Condition, String> {
     if is_order && (operand.json.is_some() || operand.text.is_empty()) {
         return Err(format!("{text:?} needs a number or a string to compare with"));
     }
+    if operand.is_bare_text(rest.trim()) {
+        check_bare_text(text, &operand.text, is_order)?;
+    }
     Ok(Condition { path, operator, operand })
+}
+
+impl Operand {
+    fn is_bare_text(&self, written: &str) -> bool {
+        self.number.is_none() && self.json.is_none() && self.text == written
+    }
+}
+
+/// Refuses text without quotes that is more likely a further condition, or a number in another notation.
+fn check_bare_text(condition: &str, operand: &str, is_order: bool) -> Result<(), String> {
+    let after_first_word = operand.split_once([' ', '\t', ',', ';']).map_or("", |(_, rest)| rest);
+    if after_first_word.contains(['=', '<', '>']) {
+        return Err(format!(
+            "{condition:?} looks like several conditions; join them with `and`, or put the value in quotes"
+        ));
+    }
+    let unsigned = operand.trim_start_matches(['+', '-', '$', '€', '£', '.', ' ']);
+    // Dates and times of day are compared as text.
+    let is_like_number = unsigned.starts_with(|c: char| c.is_ascii_digit()) && !unsigned.contains(['-', ':']);
+    if is_order && is_like_number {
+        return Err(format!(
+            "{operand:?} is not a number; write it like 1500 or 1500.25, or put it in quotes to compare it as text"
+        ));
+    }
+    Ok(())
 }
 
 pub(super) fn path_list(text: &str) -> Result<Vec<FieldPath>, String> {

@@ -127,7 +127,7 @@ impl Set {
         let mut limits = Limits::new();
         for (key, text) in &self.limits {
             check_key(&entity, key)?;
-            let limit = quotas::parse_limit(key, text, ottla_node::without_unit)
+            let limit = quotas::parse_limit(key, text)
                 .map_err(|why| Failure::new(why).remedy("Use `ottla quota delete` to remove a limit."))?;
             if limits.insert(key.clone(), limit).is_some() {
                 return Err(Failure::usage(format!("{key} is specified twice")));

@@ -6,13 +6,13 @@ mod report;
 mod sample;
 mod view;
 
-use crate::arguments::position::parse_duration_ms;
 use crate::connection::Connect;
 use crate::connection::metrics_page::{self, MetricsPage};
 use crate::failure::Failure;
 use crate::output::out::Out;
 use crate::signals::stop_signal;
 use clap::Args;
+use ottla_admin::units::parse_duration_ms;
 use ottla_client::{Client, Options};
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event};

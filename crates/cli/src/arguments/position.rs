@@ -4,7 +4,9 @@ use crate::failure::Failure;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use ottla_admin::times::{TIME_FORMS, as_recent_time, parse_time_at, time_at, without_zone};
+use ottla_admin::times::{
+    TIME_FORMS, as_recent_date, as_recent_time, date_alone, parse_time_at, without_zone,
+};
 use ottla_client::{Client, Isolation, Start, TopicPartition, all_ok};
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -92,7 +94,11 @@ impl Position {
     /// rpk takes a large number for a time. As an offset, it would skip to the end.
     fn check_is_no_time(self, ends: &BTreeMap<TopicPartition, i64>) -> Result<(), Failure> {
         let Position::Offset(offset) = self else { return Ok(()) };
-        let Some((unit, millis)) = as_recent_time(offset) else { return Ok(()) };
+        let (kind, time) = match (as_recent_date(offset), as_recent_time(offset)) {
+            (Some(date), _) => ("a date".to_owned(), format!("{date}T00:00Z")),
+            (None, Some((unit, millis))) => (format!("a time in {unit}"), format!("@{millis}")),
+            (None, None) => return Ok(()),
+        };
         let ends = Vec::from_iter(ends);
         let mut topics = ends.chunk_by(|(a, _), (b, _)| a.topic == b.topic);
         let Some(passed) = topics.find(|ends| ends.iter().all(|(_, end)| offset > **end)) else {
@@ -100,9 +106,9 @@ impl Position {
         };
         let topic = &passed[0].0.topic;
         Err(Failure::usage(format!(
-            "offset {offset} is past the end of topic {topic:?} and looks like a time in {unit}"
+            "offset {offset} is past the end of topic {topic:?} and looks like {kind}"
         ))
-        .remedy(format!("Write that time as @{millis}.")))
+        .remedy(format!("Write that time as {time}.")))
     }
 }
 
@@ -112,6 +118,15 @@ pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
         check_is_unambiguous(time)?;
     }
     parse_time_at(text, Timestamp::now())
+}
+
+/// Parses the position at which a range ends. A date alone could include its day or exclude it.
+pub(crate) fn parse_end(text: &str) -> Result<Position, String> {
+    let Some(date) = date_alone(text) else { return text.parse() };
+    let next = date.tomorrow().map_err(|error| error.to_string())?;
+    Err(format!(
+        "the date has no time; write {date}T00:00Z to stop before that day, or {next}T00:00Z to include it"
+    ))
 }
 
 /// Users read local time off their clocks and UTC off Ottla's output, so either may be meant.
@@ -126,14 +141,6 @@ fn check_is_unambiguous(time: DateTime) -> Result<(), String> {
         Err(_) => return Ok(()),
     };
     Err(format!("the time has no zone; write {time}Z for UTC, or {in_local_time} for local time"))
-}
-
-/// Parses a duration into milliseconds.
-pub(crate) fn parse_duration_ms(text: &str) -> Result<i64, String> {
-    let before_epoch = time_at(&format!("-{text}"), Timestamp::UNIX_EPOCH);
-    before_epoch
-        .map(i64::abs)
-        .ok_or_else(|| "expected a duration with a unit, such as 500ms, 30s, 15m or 7d".to_owned())
 }
 
 pub(crate) fn now_ms() -> i64 {
@@ -153,11 +160,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_duration_may_have_several_units() {
-        assert_eq!(parse_duration_ms("1s500ms"), Ok(1_500));
-    }
-
-    #[test]
     fn ambiguous_and_impossible_positions_are_refused() {
         for wrong in [
             "",
@@ -174,5 +176,7 @@ mod tests {
             assert!(wrong.parse::<Position>().is_err(), "{wrong}");
         }
         assert_eq!("-0".parse(), Ok(Position::BeforeEnd(0)));
+        assert!(parse_end("2027-01-03").unwrap_err().contains("2027-01-04T00:00Z to include it"));
+        assert_eq!(parse_end("20270103"), Ok(Position::Offset(20_270_103)));
     }
 }

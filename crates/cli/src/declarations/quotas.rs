@@ -50,8 +50,7 @@ impl QuotaEntry {
         for (key, text) in self.limits.0 {
             let place = place.at(&key);
             check_key(&entity, &key.value).map_err(|failure| place.blame(failure))?;
-            let limit = quotas::parse_limit(&key.value, &text, ottla_node::without_unit)
-                .map_err(|why| place.error(why))?;
+            let limit = quotas::parse_limit(&key.value, &text).map_err(|why| place.error(why))?;
             limits.insert(key.value, limit);
         }
         let what = format!("the quota of {}", quotas::entity_text(&entity));

@@ -45,8 +45,10 @@ impl TopicEntry {
         let partitions = self.partitions.map(|text| count(&place, &text)).transpose()?;
         let replication_factor = self.replication_factor.map(|text| count(&place, &text)).transpose()?;
         let config = self.config.unwrap_or_default().0.into_iter().map(|(key, value)| {
-            let setting =
-                Declared { place: place.at(&key), value: ottla_node::without_unit(&key.value, &value) };
+            let setting = Declared {
+                place: place.at(&key),
+                value: ottla_admin::units::without_unit(&key.value, &value),
+            };
             (key.value, setting)
         });
         let value = Topic { partitions, replication_factor, config: config.collect() };

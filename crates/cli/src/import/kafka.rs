@@ -11,7 +11,7 @@ use crate::output::out::{Out, OutputFlags};
 use crate::output::progress::Progress;
 use crate::output::terminal::say;
 use crate::signals::stop_signal;
-use bytesize::ByteSize;
+use ottla_admin::units::parse_byte_rate;
 use ottla_import::{ImportOptions, Mode, Output, ProgressBar, Verification, import_kafka};
 use ottla_node::{BadConfig, Config};
 use ottla_text::shell_word;
@@ -184,6 +184,6 @@ fn progress_bar(verb: &str, total: u64) -> Option<ProgressBar> {
 }
 
 fn parse_rate(text: &str) -> Result<u64, &'static str> {
-    let rate = text.trim_end_matches("/s").parse::<ByteSize>().ok().map(|size| size.as_u64());
+    let rate = parse_byte_rate(text).ok();
     rate.filter(|rate| *rate >= MIN_RATE).ok_or("expected bytes per second, at least 1kB, such as 50MB")
 }

@@ -57,6 +57,7 @@ pub(crate) struct Consume {
     from: Position,
     /// Stop before this position (same syntax as --from), or at the current end if that comes first.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, conflicts_with = "group")]
+    #[arg(value_parser = crate::arguments::position::parse_end)]
     until: Option<Position>,
     /// Start with the last N records in each partition that match the filters.
     #[arg(short = 'n', long, value_name = "N", allow_negative_numbers = true)]

@@ -12,14 +12,14 @@ mod search;
 use super::filter::RecordFilter;
 use super::selector::Selector;
 use crate::arguments::lookup;
-use crate::arguments::position::parse_duration_ms;
 use crate::connection::Connect;
 use crate::failure::Failure;
 use crate::output::out::{Out, counted};
 use crate::output::terminal::{confirm, say};
 use crate::registry::locator::RegistryFlags;
 use clap::Args;
-use ottla_client::{Client, Isolation, Producer, ProducerOptions, Topic};
+use ottla_admin::units::parse_duration_ms;
+use ottla_client::{Client, Producer, ProducerOptions, RecordsByTopic, Topic};
 use report::{ErasedTopic, Report};
 use search::{CurrentKeys, Search};
 use std::time::Duration;
@@ -72,19 +72,15 @@ impl Erase {
         let selector = Selector::new(&self.filter, self.registry.locator(&cluster)?, false, |_| false);
         let mut search = Search::new(&client, selector);
 
-        let mut keys = Vec::new();
-        for topic in &topics {
-            keys.push(CurrentKeys::find(&mut search, topic).await?);
-        }
+        let mut keys = CurrentKeys::find(&mut search, &topics).await?;
         self.filter.warn_of_unseen_paths();
         if !self.dry_run {
             self.confirm(&keys)?;
             write_tombstones(&client, &mut search, &mut keys).await?;
         }
         let mut report = Report { is_dry_run: self.dry_run, ..Report::default() };
-        for (topic, keys) in topics.iter().zip(&keys) {
-            let matches = search.matches(topic, Isolation::ReadUncommitted).await?;
-            report.topics.push(ErasedTopic::new(keys.count(), matches));
+        for matches in search.matches(&topics).await? {
+            report.topics.push(ErasedTopic::new(keys.count(&matches.topic), matches));
         }
         if !self.dry_run {
             self.erase(&client, &mut search, &topics, &mut report).await?;
@@ -95,10 +91,9 @@ impl Erase {
         report.print(self.connect.is_json(), out)
     }
 
-    fn confirm(&self, keys: &[CurrentKeys<'_>]) -> Result<(), Failure> {
-        let affected = keys.iter().filter(|keys| keys.count() > 0);
+    fn confirm(&self, keys: &CurrentKeys<'_>) -> Result<(), Failure> {
         let affected = Vec::from_iter(
-            affected.map(|keys| format!("{} of {}", counted(keys.count(), "key"), keys.topic.name)),
+            keys.tombstones().map(|(topic, keys)| format!("{} of {topic}", counted(keys.len(), "key"))),
         );
         let what = format!("this erases {}, and cannot be undone", affected.join(", "));
         if affected.is_empty() || self.yes || confirm(&what) {
@@ -119,8 +114,8 @@ impl Erase {
         let matches = Vec::from_iter(report.topics.iter().map(|topic| &topic.matches));
         report.history = broker::erase(client, &matches, max_wait).await?;
         say("checking the result");
-        for (topic, erased) in topics.iter().zip(&mut report.topics) {
-            erased.remaining = Some(search.matches(topic, Isolation::ReadUncommitted).await?);
+        for (matches, erased) in search.matches(topics).await?.into_iter().zip(&mut report.topics) {
+            erased.remaining = Some(matches);
         }
         Ok(())
     }
@@ -129,19 +124,14 @@ impl Erase {
 async fn write_tombstones(
     client: &Client,
     search: &mut Search<'_>,
-    keys: &mut [CurrentKeys<'_>],
+    keys: &mut CurrentKeys<'_>,
 ) -> Result<(), Failure> {
-    let mut producer = None;
-    for keys in keys {
-        // A key may have passed to another owner while the question was open.
-        keys.catch_up(search).await?;
-        for (partition, tombstones) in keys.tombstones() {
-            let producer = match &mut producer {
-                Some(producer) => producer,
-                None => producer.insert(Producer::start(client.clone(), ProducerOptions::default()).await?),
-            };
-            producer.send(&keys.topic.name, Some(partition), tombstones).await?;
-        }
+    // A key may have passed to another owner while the question was open.
+    keys.catch_up(search).await?;
+    let tombstones =
+        RecordsByTopic::from_iter(keys.tombstones().map(|(topic, records)| (topic.to_owned(), records)));
+    if !tombstones.is_empty() {
+        Producer::start(client.clone(), ProducerOptions::default()).await?.send_all(tombstones).await?;
     }
     Ok(())
 }

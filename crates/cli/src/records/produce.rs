@@ -7,7 +7,7 @@ mod json_stream;
 mod serializer;
 
 use super::format::unescape;
-use crate::arguments::position::{parse_duration_ms, parse_time};
+use crate::arguments::position::parse_time;
 use crate::arguments::{bounded, lookup, name_and_value};
 use crate::connection::Connect;
 use crate::failure::Failure;
@@ -20,6 +20,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 use console_flags::ConsoleFlags;
 use input::{Chunk, Input, Split};
+use ottla_admin::units::parse_duration_ms;
 use ottla_client::{Client, Compression, Producer, ProducerOptions, Record, RecordMetadata};
 use ottla_wire::ErrorCode;
 use serde_json::json;

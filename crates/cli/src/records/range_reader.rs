@@ -1,4 +1,4 @@
-//! Reads the committed records between two offsets of a partition, or at given offsets of many partitions.
+//! Reads the committed records of many partitions, within ranges or at given offsets.
 
 use crate::failure::Failure;
 use ottla_client::{Client, ConsumedRecord, Consumer, Isolation, Record, TopicPartition, is_out_of_range};
@@ -15,12 +15,11 @@ impl RangeReader {
         RangeReader(Consumer::new(client, Isolation::ReadCommitted))
     }
 
-    pub(crate) fn seek(&mut self, partition: &TopicPartition, offsets: Range<i64>) {
-        self.0.unassign();
-        self.0.assign_range(partition.clone(), offsets);
+    pub(crate) fn add(&mut self, partition: TopicPartition, offsets: Range<i64>) {
+        self.0.assign_range(partition, offsets);
     }
 
-    /// The next records, never an empty list. Returns `None` at the end of the range.
+    /// The next records, never an empty list. Returns `None` at the end of all ranges.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<ConsumedRecord>>, Failure> {
         while !self.0.at_end() {
             let records = self.0.poll(WAIT).await?;

@@ -12,13 +12,14 @@ use crate::output::terminal::say;
 use crate::registry::locator::RegistryFlags;
 use clap::Args;
 use ottla_admin::dead_letter::Origin;
-use ottla_admin::redriven::{RedrivenOffsets, group_of};
+use ottla_admin::redriven::{RedrivenOffsets, commit, group_of};
 use ottla_client::{
-    Client, ConsumedRecord, Coordinator, Isolation, Producer, ProducerOptions, Record, Topic, TopicPartition,
+    Client, ConsumedRecord, Coordinator, Isolation, Producer, ProducerOptions, Record, RecordsByTopic, Topic,
+    TopicPartition,
 };
 use ottla_wire::Versions;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The progress is stored after this many dead letters, so an interrupted run repeats no more than these.
 const RECORDS_PER_STEP: usize = 100;
@@ -82,7 +83,16 @@ struct Delivery {
     origin: Option<Origin>,
 }
 
-type RecordsByTopic = BTreeMap<String, Vec<(Option<i32>, Record)>>;
+/// Which letters of a partition have been sent.
+#[derive(Default)]
+struct Progress {
+    /// By earlier runs.
+    earlier: RedrivenOffsets,
+    /// Also by this one.
+    redriven: RedrivenOffsets,
+    /// The offset after the last letter that was read.
+    after_previous: i64,
+}
 
 impl Redrive {
     pub(crate) async fn run(self, out: &mut Out) -> Result<(), Failure> {
@@ -121,49 +131,58 @@ impl RunningRedrive<'_> {
             .filter(|one| one.offset.topic == *topic)
             .map(|one| (one.offset.partition, one.metadata))
             .collect();
-        let mut reader = RangeReader::new(&self.client);
         // Capture the end offsets first, because a record that fails again comes back as a new dead letter.
-        for (at, from) in from.resolve(&self.client, &partitions, Isolation::ReadCommitted).await? {
-            let redriven = RedrivenOffsets::parse(stored.get(&at.partition).map_or("", String::as_str));
-            reader.seek(&at, from.clamped()..from.end);
-            self.send_partition(&mut reader, at.partition, from.clamped(), &redriven).await?;
+        let ranges = from.resolve(&self.client, &partitions, Isolation::ReadCommitted).await?;
+        let mut reader = RangeReader::new(&self.client);
+        let mut progress = BTreeMap::new();
+        for (at, range) in ranges {
+            let earlier = RedrivenOffsets::parse(stored.get(&at.partition).map_or("", String::as_str));
+            progress.insert(
+                at.partition,
+                Progress { redriven: earlier.clone(), earlier, after_previous: range.clamped() },
+            );
+            reader.add(at, range.clamped()..range.end);
+        }
+        while let Some(letters) = reader.next().await? {
+            for step in letters.chunks(RECORDS_PER_STEP) {
+                self.send_step(step, &mut progress).await?;
+            }
         }
         Ok(())
     }
 
-    async fn send_partition(
+    async fn send_step(
         &mut self,
-        reader: &mut RangeReader,
-        partition: i32,
-        start: i64,
-        earlier: &RedrivenOffsets,
+        letters: &[ConsumedRecord],
+        progress: &mut BTreeMap<i32, Progress>,
     ) -> Result<(), Failure> {
-        let mut redriven = earlier.clone();
-        let mut after_previous = start;
-        while let Some(letters) = reader.next().await? {
-            for step in letters.chunks(RECORDS_PER_STEP) {
-                let mut deliveries = Vec::new();
-                for letter in step {
-                    if self.is_wanted(letter, earlier).await? {
-                        deliveries.push(self.route(letter.clone()).await?);
-                        // Include the preceding gap, so that markers and aborted records do not split the ranges.
-                        redriven.add(after_previous..letter.offset + 1);
-                    }
-                    after_previous = letter.offset + 1;
-                }
-                if deliveries.is_empty() {
-                    continue;
-                }
-                let records = self.recover(deliveries).await?;
-                if self.sent.is_empty() {
-                    // Commit once up front, so that a missing permission is detected before anything is sent.
-                    self.remember(partition, earlier).await?;
-                }
-                self.deliver(records).await?;
-                self.remember(partition, &redriven).await?;
+        let mut wanted = Vec::new();
+        for letter in letters {
+            let Progress { earlier, redriven, after_previous } =
+                progress.entry(letter.partition).or_default();
+            if self.is_wanted(letter, earlier).await? {
+                wanted.push(letter);
+                // Include the preceding gap, so that markers and aborted records do not split the ranges.
+                redriven.add(*after_previous..letter.offset + 1);
             }
+            *after_previous = letter.offset + 1;
         }
-        Ok(())
+        let Some(first) = wanted.first() else { return Ok(()) };
+        // This fills the client's cache in one round trip. A topic that is missing fails below.
+        let origins = wanted.iter().filter_map(|letter| origin_of(letter)).map(|origin| origin.topic);
+        self.client.shared_topics(origins.filter(|name| !self.topics.contains_key(name)), false).await;
+        let mut deliveries = Vec::new();
+        for letter in &wanted {
+            deliveries.push(self.route((*letter).clone()).await?);
+        }
+        let records = self.recover(deliveries).await?;
+        if self.sent.is_empty() {
+            // Commit once up front, so that a missing permission is detected before anything is sent.
+            self.remember([(first.partition, &progress[&first.partition].earlier)]).await?;
+        }
+        self.deliver(records).await?;
+        let changed = BTreeSet::from_iter(wanted.iter().map(|letter| letter.partition));
+        self.remember(changed.into_iter().map(|partition| (partition, &progress[&partition].redriven))).await
     }
 
     async fn is_wanted(
@@ -181,8 +200,7 @@ impl RunningRedrive<'_> {
     }
 
     async fn route(&mut self, letter: ConsumedRecord) -> Result<Delivery, Failure> {
-        let origin =
-            Origin::of(letter.headers.iter().map(|(name, value)| (name.as_bytes(), value.as_deref())));
+        let origin = origin_of(&letter);
         // In its own topic, a record that kept its count of attempts would get none.
         if let Some(to) = &self.options.to
             && origin.as_ref().is_none_or(|origin| origin.topic != *to)
@@ -223,23 +241,26 @@ impl RunningRedrive<'_> {
     }
 
     async fn deliver(&mut self, records: RecordsByTopic) -> Result<(), Failure> {
-        for (topic, records) in records {
-            let count = records.len();
-            if let Some(producer) = &mut self.producer {
-                producer.send_each(&topic, records).await?;
-            }
+        let counts = Vec::from_iter(records.iter().map(|(topic, records)| (topic.clone(), records.len())));
+        if let Some(producer) = &mut self.producer {
+            producer.send_all(records).await?;
+        }
+        for (topic, count) in counts {
             *self.sent.entry(topic).or_default() += count;
         }
         Ok(())
     }
 
-    async fn remember(&self, partition: i32, redriven: &RedrivenOffsets) -> Result<(), Failure> {
+    async fn remember(
+        &self,
+        partitions: impl IntoIterator<Item = (i32, &RedrivenOffsets)>,
+    ) -> Result<(), Failure> {
         if self.options.dry_run {
             return Ok(());
         }
         let client = &self.client;
         let group = group_of(&self.options.topic);
-        let mut request = redriven.commit(&self.options.topic, partition);
+        let mut request = commit(&self.options.topic, partitions);
         request.retention_time_ms = RETENTION_ON_KAFKA_MS;
         let coordinator = client.coordinator(Coordinator::Group, &group).await?;
         let response = client.call_within(coordinator, request, VERSIONS_WITH_RETENTION).await?;
@@ -283,6 +304,10 @@ impl Delivery {
         let origin = self.origin.as_ref().filter(|origin| origin.is_incomplete())?;
         Some((TopicPartition::new(&origin.topic, self.partition?), origin.offset?))
     }
+}
+
+fn origin_of(letter: &ConsumedRecord) -> Option<Origin> {
+    Origin::of(letter.headers.iter().map(|(name, value)| (name.as_bytes(), value.as_deref())))
 }
 
 fn failed_record(

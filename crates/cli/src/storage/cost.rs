@@ -9,8 +9,8 @@ mod report;
 use crate::connection::security::SecurityFlags;
 use crate::failure::Failure;
 use crate::output::out::{Out, OutputFlags};
-use bytesize::ByteSize;
 use estimate::Load;
+use ottla_admin::units::parse_byte_rate;
 use ottla_core::config::WritePath;
 use prices::Prices;
 use std::path::PathBuf;
@@ -105,12 +105,7 @@ struct Traffic {
 }
 
 fn bytes_per_second(text: &str) -> Result<f64, String> {
-    Ok(
-        text.trim_end_matches("/s")
-            .parse::<ByteSize>()
-            .map_err(|_| "expected a rate such as 50MB/s")?
-            .as_u64() as f64,
-    )
+    Ok(parse_byte_rate(text)? as f64)
 }
 
 impl Cost {

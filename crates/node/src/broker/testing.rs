@@ -1,10 +1,10 @@
 //! What a test of an application does with its broker: prepare topics, look at results, and make things go wrong.
 
 use super::Broker;
-use crate::config::without_unit;
 use crate::error::{StartError, TestError};
 use crate::node::Node;
 use crate::storage::start_host;
+use ottla_admin::units::without_unit;
 use ottla_broker::{Context, Faults, Record};
 use ottla_core::Shard;
 use ottla_core::groups::GroupState;

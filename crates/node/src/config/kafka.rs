@@ -85,7 +85,10 @@ pub(super) fn without_controller(
     ignored: &BTreeMap<String, String>,
 ) -> BTreeMap<String, String> {
     let mut keys = keys.clone();
-    let Some(names) = ignored.get("controller.listener.names") else { return keys };
+    // Some images, such as Debezium's, supply the usual name themselves.
+    let has_quorum = ignored.keys().any(|key| key.starts_with("controller.quorum."));
+    let given = ignored.get("controller.listener.names").map(String::as_str);
+    let Some(names) = given.or(has_quorum.then_some("CONTROLLER")) else { return keys };
     let is_controller = |entry: &str| {
         entry
             .split_once(':')
@@ -103,6 +106,15 @@ pub(super) fn without_controller(
 mod tests {
     use super::super::Config;
     use super::*;
+
+    #[test]
+    fn the_controller_of_a_quorum_has_the_usual_name_by_default() {
+        let one = |key: &str, value: &str| BTreeMap::from([(key.to_owned(), value.to_owned())]);
+        let keys = one("listeners", "PLAINTEXT://:9092,CONTROLLER://:9093");
+        let served = without_controller(&keys, &one("controller.quorum.voters", "1@kafka:9093"));
+        assert_eq!(served, one("listeners", "PLAINTEXT://:9092"));
+        assert_eq!(without_controller(&keys, &BTreeMap::new()), keys);
+    }
 
     #[test]
     fn the_keys_and_classes_of_older_versions_are_taken() {

@@ -64,6 +64,7 @@ async fn ten_times_the_topics_and_groups_take_no_more_requests() {
         "group reset all --all-topics --to beginning",
         "group describe all",
         "txn find-hanging",
+        "group reset all --all-topics --to -1h",
         "topic alter --regex t.* -p 3 -c retention.ms=1d --delete-config segment.ms",
         "topic delete-records --regex t.* --before end",
         "topic delete --regex t.*",

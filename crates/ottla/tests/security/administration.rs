@@ -24,17 +24,19 @@ struct Console {
 }
 
 struct Page {
+    /// The path and the query, to which its form is sent.
+    address: String,
     status: u16,
     text: String,
 }
 
 impl Page {
-    fn of(response: Result<ureq::http::Response<ureq::Body>, ureq::Error>) -> Page {
+    fn of(address: &str, response: Result<ureq::http::Response<ureq::Body>, ureq::Error>) -> Page {
         let mut response = response.unwrap();
         let text = response.body_mut().read_to_string().unwrap();
         let is_html = text.starts_with("<!doctype");
         assert!(!is_html || !text.contains("<script>alert"), "not escaped: {text}");
-        Page { status: response.status().as_u16(), text }
+        Page { address: address.to_owned(), status: response.status().as_u16(), text }
     }
 
     /// The text between `before` and the next quotation mark, as a browser reads it.
@@ -47,6 +49,10 @@ impl Page {
 
     fn field(&self, name: &str) -> Option<String> {
         self.attribute(&format!("name=\"{name}\" value=\""))
+    }
+
+    fn confirmation(&self) -> [String; 2] {
+        ["confirmation", "signature"].map(|name| self.field(name).unwrap_or_else(|| panic!("{}", self.text)))
     }
 
     /// The first link to an action.
@@ -101,13 +107,13 @@ impl Console {
     }
 
     fn get(&self, user: &str, path: &str) -> Page {
-        Page::of(self.agent.get(self.url(path)).header("authorization", basic(user)).call())
+        Page::of(path, self.agent.get(self.url(path)).header("authorization", basic(user)).call())
     }
 
     fn post(&self, user: &str, path: &str, fields: &[(&str, &str)]) -> Page {
         let token = self.get(user, "/actions/create-topic").field("token").unwrap();
         let fields = fields.iter().copied().chain([("token", token.as_str())]);
-        Page::of(self.agent.post(self.url(path)).header("authorization", basic(user)).send_form(fields))
+        Page::of(path, self.agent.post(self.url(path)).header("authorization", basic(user)).send_form(fields))
     }
 
     /// The JSON of a page, which `alice` sees without a link to a change, and `bob` does not see.
@@ -124,17 +130,17 @@ impl Console {
     fn review(&self, action: &str, fields: &[(&str, &str)]) -> Page {
         assert_eq!([self.get("alice", action).status, self.post("alice", action, fields).status], [403, 403]);
         let form = self.get("admin", action);
-        if form.field("change").is_some() { form } else { self.post("admin", action, fields) }
+        if form.field("confirmation").is_some() { form } else { self.post("admin", action, fields) }
     }
 
     /// `alice` sends the confirmation of `admin` in vain, then `admin` sends it.
     fn confirm(&self, confirmation: &Page, page: &str, passwords: &[(&str, &str)]) -> Page {
-        let change = confirmation.field("change").unwrap_or_else(|| panic!("{}", confirmation.text));
-        let fields = [&[("change", change.as_str())], passwords].concat();
+        let [change, signature] = confirmation.confirmation();
+        let fields = [&[("confirmation", &*change), ("signature", &signature)], passwords].concat();
         let before = self.json(page);
-        assert_eq!(self.post("alice", "/actions/apply", &fields).status, 403, "{change}");
+        assert_eq!(self.post("alice", &confirmation.address, &fields).status, 403, "{change}");
         assert_eq!(self.json(page), before, "{change}");
-        self.post("admin", "/actions/apply", &fields)
+        self.post("admin", &confirmation.address, &fields)
     }
 
     fn change(&self, action: &str, fields: &[(&str, &str)], page: &str) {
@@ -285,12 +291,11 @@ fn a_group_is_configured_by_a_user_with_the_right_on_that_group() {
 
     console.command("acl add --principal User:alice --operation alter-configs --group own");
     let own = "/actions/configure-group?group=own&key=share.isolation.level";
-    let change = console.post("alice", own, &[("value", "read_committed")]).field("change").unwrap();
-    assert_eq!(
-        console.post("alice", "/actions/apply", &[("change", &change.replace("own", "other"))]).status,
-        403
-    );
-    assert_eq!(console.post("alice", "/actions/apply", &[("change", &change)]).status, 303);
+    let [change, signature] = console.post("alice", own, &[("value", "read_committed")]).confirmation();
+    let confirm =
+        |change| console.post("alice", own, &[("confirmation", change), ("signature", &signature)]).status;
+    let altered = change.replace("own", "other");
+    assert_eq!([confirm(&altered), confirm(&change)], [403, 303]);
     let expected = json!([{ "group": "own", "name": "share.isolation.level", "value": "read_committed" }]);
     assert_eq!(console.command("group config"), expected);
 }

@@ -329,11 +329,14 @@ fn s_400_logins_denials_and_changes_of_the_console_are_audited() {
         "token={}",
         between(&get(Client::plain(address), "/", &admin), "name=\"token\" value=\"", '"')
     );
+    let page = post(address, "/actions/create-topic", &admin, &format!("{token}&name=t"));
+    let [change, signature] = ["confirmation", "signature"]
+        .map(|name| between(&page, &format!("name=\"{name}\" value=\""), '"').replace("&#34;", "\""));
     post(
         address,
-        "/actions/apply",
+        "/actions/create-topic",
         &admin,
-        &format!(r#"{token}&change={{"create_topic":{{"topic":"t","configs":[]}}}}"#),
+        &format!("{token}&confirmation={change}&signature={signature}"),
     );
     post(address, "/logout", &admin, &token);
     wait_until(|| {

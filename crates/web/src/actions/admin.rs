@@ -6,7 +6,10 @@ mod configs;
 mod quotas;
 mod users;
 
-use super::field::{ChangeTable, Field};
+pub(super) use users::password;
+
+use super::field::Field;
+use super::proposal::ChangeTable;
 use crate::error::HttpError;
 use crate::format::url_encode;
 use crate::guard::Form;
@@ -69,7 +72,7 @@ impl AdminAction {
 
     pub(super) fn consequence(self) -> &'static str {
         match self {
-            AdminAction::AddUser => "The user can log in immediately and do whatever the ACLs allow.",
+            AdminAction::AddUser => "The user will be able to do whatever the ACLs allow.",
             AdminAction::ChangePassword => {
                 "The old password stops working. By default, this also disconnects the clients that logged in with it."
             }
@@ -177,6 +180,14 @@ impl AdminChange {
         matches!(self, AdminChange::User(users::UserChange::SetPassword { .. }))
     }
 
+    /// What the confirmation says above its table.
+    pub(super) fn remarks(&self, request: &PageRequest) -> Vec<String> {
+        match self {
+            AdminChange::User(change) => change.remarks(request),
+            AdminChange::Acl(_) | AdminChange::Quota(_) | AdminChange::Config(_) => Vec::new(),
+        }
+    }
+
     /// Asks the broker whether it would accept the change, if the request has such a mode.
     pub(super) async fn validate(&self, user: &LocalUser) -> Result<(), HttpError> {
         match self {
@@ -190,7 +201,7 @@ impl AdminChange {
     pub(super) async fn apply(&self, request: &PageRequest, form: &Form) -> Result<String, HttpError> {
         let user = &request.user.local;
         match self {
-            AdminChange::User(change) => change.apply(request, form).await.map(|()| "/users".to_owned()),
+            AdminChange::User(change) => change.apply(user, form).await.map(|()| "/users".to_owned()),
             AdminChange::Acl(change) => change.apply(user).await.map(|()| "/acls".to_owned()),
             AdminChange::Quota(change) => change.send(user, false).await.map(|()| "/quotas".to_owned()),
             AdminChange::Config(change) => change.send(user, false).await.map(|()| change.page()),

@@ -1,6 +1,6 @@
 //! A confirmed change, and the Kafka request that makes it. The broker checks that request like any client's.
 
-use super::admin::AdminChange;
+use super::admin::{self, AdminChange};
 use super::publish::NewMessage;
 use super::republish::Selection;
 use crate::error::HttpError;
@@ -8,12 +8,11 @@ use crate::format::url_encode;
 use crate::guard::Form;
 use crate::kafka::{self, send};
 use crate::request::PageRequest;
-use crate::shard::topics;
-use crate::user::Right;
+use crate::shard::abort::{self, Target};
 use axum::http::StatusCode;
 use ottla_broker::LocalUser;
-use ottla_types::acl::Operation;
 use ottla_types::undelete::UNDELETE_KEY;
+use ottla_wire::Text;
 use ottla_wire::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -22,14 +21,11 @@ use ottla_wire::messages::create_topics_request::{CreatableTopic, CreatableTopic
 use ottla_wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use ottla_wire::messages::delete_topics_request::DeleteTopicState;
 use ottla_wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use ottla_wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_wire::messages::{
     AlterShareGroupOffsetsRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest,
-    DeleteRecordsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest, ListOffsetsRequest,
-    OffsetCommitRequest,
+    DeleteRecordsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest, OffsetCommitRequest,
 };
-use ottla_wire::{Text, Uuid};
 use serde::{Deserialize, Serialize};
 
 const TIMEOUT_MS: i32 = 30_000;
@@ -38,7 +34,6 @@ const TOPIC_RESOURCE: i8 = 2;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
-/// Deletions carry the id of the topic, so that they spare a new topic of the same name.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Change {
@@ -48,10 +43,11 @@ pub(super) enum Change {
     Publish(NewMessage),
     Republish(Selection),
     UndeleteTopic { topic: String, id: String },
-    DeleteRecords { topic: String, id: String, starts: Vec<(i32, i64)> },
+    DeleteRecords { topic: String, starts: Vec<(i32, i64)> },
     DeleteTopic { topic: String, id: String },
     ResetOffsets { group: String, is_share: bool, offsets: Vec<NewOffset> },
     DeleteGroup { group: String },
+    AbortTransaction(Target),
     Admin(AdminChange),
 }
 
@@ -76,6 +72,7 @@ impl Change {
             Change::DeleteTopic { topic, .. } => ("delete-topic", topic),
             Change::ResetOffsets { group, .. } => ("reset-offsets", group),
             Change::DeleteGroup { group } => ("delete-group", group),
+            Change::AbortTransaction(target) => ("abort-transaction", &target.transactional_id),
             Change::Admin(change) => change.summary(),
         }
     }
@@ -83,6 +80,11 @@ impl Change {
     /// Whether the confirmation asks for a password.
     pub(super) fn needs_password(&self) -> bool {
         matches!(self, Change::Admin(change) if change.needs_password())
+    }
+
+    /// Checks the password in the submitted confirmation, if it asks for one.
+    pub(super) fn check_password(&self, form: &Form) -> Result<(), HttpError> {
+        if self.needs_password() { admin::password(form).map(drop) } else { Ok(()) }
     }
 
     /// Asks the broker whether it would accept the change, if the request has such a mode.
@@ -118,18 +120,14 @@ impl Change {
             Change::UndeleteTopic { topic, id } => {
                 create_topic(user, topic, None, &[(UNDELETE_KEY.to_owned(), id.clone())], false).await
             }
-            Change::DeleteRecords { topic, id, starts } => {
-                confirmed_id(request, topic, id).await?;
-                delete_records(user, topic, starts).await
-            }
-            Change::DeleteTopic { topic, id } => {
-                delete_topic(user, confirmed_id(request, topic, id).await?).await
-            }
+            Change::DeleteRecords { topic, starts } => delete_records(user, topic, starts).await,
+            Change::DeleteTopic { id, .. } => delete_topic(user, id).await,
             Change::ResetOffsets { group, is_share: false, offsets } => commit(user, group, offsets).await,
             Change::ResetOffsets { group, is_share: true, offsets } => {
                 set_share_starts(user, group, offsets).await
             }
             Change::DeleteGroup { group } => delete_group(user, group).await,
+            Change::AbortTransaction(target) => abort_transaction(request, target).await,
             Change::Admin(change) => return change.apply(request, form).await,
         }?;
         let subject = url_encode(self.summary().1);
@@ -139,6 +137,7 @@ impl Change {
             Change::DeleteTopic { .. } => "/topics".to_owned(),
             Change::ResetOffsets { .. } => format!("/group?id={subject}"),
             Change::DeleteGroup { .. } => "/groups".to_owned(),
+            Change::AbortTransaction(_) => format!("/transaction?id={subject}"),
             _ => format!("/topics/{subject}"),
         })
     }
@@ -211,15 +210,13 @@ async fn add_partitions(
     send(user, request, 3, |response| response.results.first()?.error_message.as_ref()).await.map(drop)
 }
 
-/// The id of the topic, if it is still the one that the confirmation showed.
-async fn confirmed_id(request: &PageRequest, topic: &str, id: &str) -> Result<Uuid, HttpError> {
-    request.require(Right::Topic(&[Operation::Delete]), topic)?;
-    let same = topics::find(&request.app.broker, topic.to_owned()).await?.filter(|detail| detail.id == id);
-    same.and_then(|_| id.parse().ok()).ok_or_else(|| {
-        let why =
-            format!("topic {topic:?} was deleted after the confirmation page was shown; nothing was changed");
-        HttpError::new(StatusCode::CONFLICT, why)
-    })
+async fn abort_transaction(request: &PageRequest, target: &Target) -> Result<(), HttpError> {
+    match abort::abort(&request.app.broker, request.user.local.author(), target.clone()).await? {
+        true => Ok(()),
+        false => {
+            Err(HttpError::new(StatusCode::CONFLICT, "nothing was changed: the transaction has just ended"))
+        }
+    }
 }
 
 async fn delete_records(user: &LocalUser, topic: &str, starts: &[(i32, i64)]) -> Result<(), HttpError> {
@@ -236,7 +233,9 @@ async fn delete_records(user: &LocalUser, topic: &str, starts: &[(i32, i64)]) ->
     send(user, request, 2, |_| None).await.map(drop)
 }
 
-async fn delete_topic(user: &LocalUser, topic_id: Uuid) -> Result<(), HttpError> {
+async fn delete_topic(user: &LocalUser, id: &str) -> Result<(), HttpError> {
+    let topic_id =
+        id.parse().map_err(|_| HttpError::bad_request(format!("{id:?} is not the id of a topic")))?;
     let topics = vec![DeleteTopicState { name: None, topic_id, ..Default::default() }];
     let request = DeleteTopicsRequest { topics, timeout_ms: TIMEOUT_MS, ..Default::default() };
     send(user, request, 6, |response| response.responses.first()?.error_message.as_ref()).await.map(drop)
@@ -277,23 +276,4 @@ async fn set_share_starts(user: &LocalUser, group: &str, offsets: &[NewOffset]) 
 async fn delete_group(user: &LocalUser, group: &str) -> Result<(), HttpError> {
     let request = DeleteGroupsRequest { groups_names: vec![group.into()], ..Default::default() };
     send(user, request, 2, |_| None).await.map(drop)
-}
-
-/// The offset of the first record with this timestamp or a later one.
-pub(super) async fn offset_at_time(
-    user: &LocalUser,
-    topic: &str,
-    partition_index: i32,
-    timestamp: i64,
-) -> Result<Option<i64>, HttpError> {
-    let partitions = vec![ListOffsetsPartition { partition_index, timestamp, ..Default::default() }];
-    let topics = vec![ListOffsetsTopic { name: topic.into(), partitions, ..Default::default() }];
-    let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
-    let response = send(user, request, 7, |_| None).await?;
-    Ok(response
-        .topics
-        .iter()
-        .flat_map(|topic| &topic.partitions)
-        .map(|one| one.offset)
-        .find(|offset| *offset >= 0))
 }

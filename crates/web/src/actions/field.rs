@@ -1,4 +1,4 @@
-//! The fields of a form, and the table of a confirmation.
+//! The fields of a form.
 
 pub(super) struct Field {
     pub(super) name: &'static str,
@@ -20,20 +20,5 @@ impl Field {
     /// An empty field.
     pub(super) fn new(name: &'static str, label: &'static str, control: Control, hint: &str) -> Field {
         Field { name, label, control, hint: hint.to_owned(), value: String::new() }
-    }
-}
-
-/// Describes a change.
-pub(super) struct ChangeTable {
-    pub(super) columns: Vec<&'static str>,
-    pub(super) rows: Vec<Vec<String>>,
-}
-
-impl ChangeTable {
-    pub(super) fn new<const N: usize>(
-        columns: [&'static str; N],
-        rows: impl IntoIterator<Item = [String; N]>,
-    ) -> ChangeTable {
-        ChangeTable { columns: columns.into(), rows: rows.into_iter().map(Vec::from).collect() }
     }
 }

@@ -24,6 +24,7 @@ pub(super) enum Action {
     UndeleteTopic,
     ResetOffsets,
     DeleteGroup,
+    AbortTransaction,
     Admin(AdminAction),
 }
 
@@ -48,6 +49,7 @@ impl Action {
             "delete-topic" => Action::DeleteTopic,
             "reset-offsets" => Action::ResetOffsets,
             "delete-group" => Action::DeleteGroup,
+            "/transaction/abort" => Action::AbortTransaction,
             other => match AdminAction::named(other) {
                 Some(action) => Action::Admin(action),
                 None => return Err(HttpError::not_found(format!("there is no action named {other:?}"))),
@@ -67,6 +69,7 @@ impl Action {
             Action::DeleteTopic => "Delete topic",
             Action::ResetOffsets => "Reset offsets",
             Action::DeleteGroup => "Delete group",
+            Action::AbortTransaction => "Abort the transaction",
             Action::Admin(action) => action.label(),
         }
     }
@@ -106,6 +109,10 @@ impl Action {
             Action::DeleteTopic => "The topic and all its records will be deleted. This cannot be undone.",
             Action::ResetOffsets => "The group will reprocess or skip the records between the two offsets.",
             Action::DeleteGroup => "The group and its offsets will be deleted. This cannot be undone.",
+            Action::AbortTransaction => {
+                "Aborting hides the transaction's records from read_committed consumers and discards its staged \
+                 offsets. The producer is fenced, just as after a timeout. This cannot be undone."
+            }
             Action::Admin(action) => action.consequence(),
         }
     }
@@ -113,7 +120,11 @@ impl Action {
     pub(super) fn is_destructive(self) -> bool {
         matches!(
             self,
-            Action::DeleteRecords | Action::DeleteTopic | Action::ResetOffsets | Action::DeleteGroup
+            Action::DeleteRecords
+                | Action::DeleteTopic
+                | Action::ResetOffsets
+                | Action::DeleteGroup
+                | Action::AbortTransaction
         ) || matches!(self, Action::Admin(action) if action.is_destructive())
     }
 
@@ -122,6 +133,7 @@ impl Action {
         let (section, title) = match self {
             Action::CreateTopic => ("Topics", self.label().to_owned()),
             Action::ResetOffsets | Action::DeleteGroup => ("Groups", title("group")),
+            Action::AbortTransaction => ("Transactions", title("id")),
             Action::Admin(action) => return action.layout(request),
             _ => ("Topics", title("topic")),
         };
@@ -136,6 +148,7 @@ impl Action {
             Action::ResetOffsets | Action::DeleteGroup => {
                 format!("/group?id={}", url_encode(&request.text("group")))
             }
+            Action::AbortTransaction => format!("/transaction?id={}", url_encode(&request.text("id"))),
             Action::Admin(action) => action.back(request),
             _ => format!("/topics/{}", url_encode(&request.text("topic"))),
         }
@@ -189,13 +202,13 @@ impl Action {
                         "value",
                         "Offset, time or number",
                         Line,
-                        "For example 120, 2026-11-30 05:20 (UTC), or -10.",
+                        "For example the offset 120, the time 2026-11-30 05:20 (UTC) or -1h, or the shift -10.",
                     ),
                     field("topic", "Topic", Line, "Leave empty for all of the group's topics."),
                     partition(),
                 ]
             }
-            Action::DeleteTopic | Action::DeleteGroup => Vec::new(),
+            Action::DeleteTopic | Action::DeleteGroup | Action::AbortTransaction => Vec::new(),
             Action::Admin(action) => action.fields(request).await?,
         })
     }

@@ -2,6 +2,7 @@
 
 use crate::error::HttpError;
 use crate::guard::Form;
+use ottla_admin::units::in_words;
 use std::str::FromStr;
 
 pub(super) fn optional<T: FromStr>(form: &Form, name: &str) -> Result<Option<T>, HttpError> {
@@ -19,6 +20,11 @@ pub(super) fn pairs(form: &Form, name: &str) -> Result<Vec<(String, String)>, Ht
 
 pub(super) fn lines(pairs: &[(String, String)]) -> String {
     pairs.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("\n")
+}
+
+/// The value of a configuration key, followed by its meaning if it is a duration or a size.
+pub(super) fn setting_text(name: &str, value: &str) -> String {
+    in_words(name, value).map_or_else(|| value.to_owned(), |words| format!("{value} ({words})"))
 }
 
 /// Returns `value`, or `None` if the checkbox overrides it. `initial` is the prefilled value, which the user does not

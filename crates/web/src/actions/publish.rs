@@ -1,7 +1,9 @@
 //! Publishes one message, as text or encoded with a schema.
 
-use super::field::{ChangeTable, Control, Field};
+use super::destination::Destination;
+use super::field::{Control, Field};
 use super::input::{lines, optional, pairs, unless_ticked};
+use super::proposal::{ChangeTable, Proposal};
 use crate::decoder::RecordPart;
 use crate::error::HttpError;
 use crate::format::from_hex;
@@ -75,18 +77,17 @@ pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpErro
     ])
 }
 
-/// `count` is the number of the topic's partitions.
-pub(super) async fn propose(
-    request: &PageRequest,
-    form: &Form,
-    count: i32,
-) -> Result<(NewMessage, ChangeTable), HttpError> {
+pub(super) async fn propose(request: &PageRequest, form: &Form) -> Result<Proposal<NewMessage>, HttpError> {
+    let destination = Destination::find(request, &request.text("topic")).await?;
+    let count = destination.partitions;
     let key = Some(form.text("key")?.to_owned()).filter(|key| !key.is_empty());
     // Browsers send every line end of a text area as CR LF.
     let value = unless_ticked(form, "tombstone", form.text("value")?.replace("\r\n", "\n"), "")?;
     let (key, shown_key) = content(request, form, RecordPart::Key, key).await?;
     let (value, shown_value) = content(request, form, RecordPart::Value, value).await?;
     let key_bytes = key.as_ref().map(Content::to_bytes).transpose()?;
+    let value_bytes = value.as_ref().map(Content::to_bytes).transpose()?;
+    destination.check("the message", key_bytes.as_deref(), value_bytes.as_deref())?;
     let by_key = key_bytes.map_or(0, |key| ottla_client::partition_of(&key, count));
     let partition = optional(form, "partition")?.unwrap_or(by_key);
     if !(0..count).contains(&partition) {
@@ -98,7 +99,8 @@ pub(super) async fn propose(
     let headers = pairs(form, "headers")?;
     let row = [partition.to_string(), shown_key, shown_value, lines(&headers)];
     let message = NewMessage { topic: request.text("topic"), partition, key, value, headers };
-    Ok((message, ChangeTable::new(["Partition", "Key", "Value", "Headers"], [row])))
+    let table = ChangeTable::new(["Partition", "Key", "Value", "Headers"], [row]);
+    Ok(Proposal::new(message, table).relying_on(destination.premises()))
 }
 
 /// A key or a value, and how the confirmation shows it.

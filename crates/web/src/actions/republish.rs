@@ -5,24 +5,26 @@ mod dead_letter;
 mod places;
 mod repeats;
 
-use super::field::{ChangeTable, Control, Field};
+use super::destination::Destination;
+use super::field::{Control, Field};
+use super::proposal::{ChangeTable, Premise, Proposal};
 use super::publish::produce;
 use crate::error::HttpError;
-use crate::format::{ByteText, plural, sentence, url_encode};
+use crate::format::{ByteText, plural, url_encode};
 use crate::guard::Form;
 use crate::record::preview;
 use crate::request::PageRequest;
-use crate::shard::topics::{self, TopicDetail};
+use crate::shard::topics;
 use crate::user::Right;
-use axum::http::StatusCode;
 use copy::RecordCopy;
+use futures_util::future::join_all;
 use jiff::Timestamp;
 use ottla_admin::dead_letter::Origin;
 use ottla_admin::redriven::group_of;
 use ottla_types::acl::Operation;
 use ottla_wire::batch::BatchBuilder;
 use ottla_wire::codec::Compression;
-use places::{MAX_RECORDS, Places};
+use places::Places;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -35,14 +37,11 @@ const BATCH_BYTES: usize = 64 << 10;
 #[derive(Deserialize, Serialize)]
 pub(super) struct Selection {
     pub(super) topic: String,
-    id: String,
     records: Places,
     /// None sends dead letters back to their origins.
     to: Option<String>,
     /// Whether `to` is the origin of a selected dead letter.
-    #[serde(default)]
     names_origin: bool,
-    #[serde(default)]
     skips_repeats: bool,
 }
 
@@ -71,14 +70,9 @@ pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpErro
     Ok([target].into_iter().chain(is_dead_letter.then_some(again)).collect())
 }
 
-/// Also returns what the confirmation says above the table.
-pub(super) async fn propose(
-    request: &PageRequest,
-    form: &Form,
-) -> Result<(Selection, ChangeTable, String), HttpError> {
+pub(super) async fn propose(request: &PageRequest, form: &Form) -> Result<Proposal<Selection>, HttpError> {
     let topic = request.text("topic");
     let mut selection = Selection {
-        id: find(request, &topic).await?.id,
         records: places::selected(request).await?,
         to: Some(form.text("to")?.trim().to_owned()).filter(|name| !name.is_empty()),
         names_origin: false,
@@ -108,8 +102,9 @@ pub(super) async fn propose(
     let show = |bytes: &Option<Vec<u8>>| {
         bytes.as_deref().map_or_else(|| "(null)".to_owned(), |bytes| preview(&ByteText::new(bytes, 80)))
     };
-    let rows = selection.plan(request).await?.into_iter().take(SHOWN_RECORDS).map(
-        |Delivery { source, topic, partition, record }| {
+    let (deliveries, premises) = selection.plan(request).await?;
+    let rows =
+        deliveries.into_iter().take(SHOWN_RECORDS).map(|Delivery { source, topic, partition, record }| {
             let (from, offset) = source;
             [
                 format!("{from} @ {offset}"),
@@ -118,17 +113,9 @@ pub(super) async fn propose(
                 show(&record.key),
                 show(&record.value),
             ]
-        },
-    );
-    Ok((
-        selection,
-        ChangeTable::new(["Partition @ offset", "To topic", "To partition", "Key", "Value"], rows),
-        remarks.iter().map(|remark| sentence(remark)).collect::<Vec<_>>().join(" "),
-    ))
-}
-
-async fn find(request: &PageRequest, topic: &str) -> Result<TopicDetail, HttpError> {
-    topics::find(&request.app.broker, topic.to_owned()).await?.ok_or_else(|| HttpError::no_topic(topic))
+        });
+    let table = ChangeTable::new(["Partition @ offset", "To topic", "To partition", "Key", "Value"], rows);
+    Ok(Proposal { change: selection, table, remarks, premises })
 }
 
 impl Selection {
@@ -144,8 +131,8 @@ impl Selection {
     /// Sends the records in the order of their offsets. Returns the address of the page that shows them.
     pub(super) async fn republish(&self, request: &PageRequest) -> Result<String, HttpError> {
         let _turn = request.app.republishing.lock().await;
-        let mut deliveries = self.plan(request).await?;
-        // The same confirmation may be submitted twice.
+        let (mut deliveries, _) = self.plan(request).await?;
+        // Another redrive may have sent some of them since the review.
         if self.is_redrive()
             && self.skips_repeats
             && let Some(repeats) = repeats::remove(request, &self.topic, &mut self.records.clone()).await?
@@ -153,34 +140,36 @@ impl Selection {
             return Err(repeats::refusal(&repeats));
         }
         deliveries.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
-        let mut unsent = &deliveries[..];
-        let mut result = deliver(request, &mut unsent).await;
-        let sent = &deliveries[..deliveries.len() - unsent.len()];
+        let partitions = deliveries.chunk_by(|a, b| (&a.topic, a.partition) == (&b.topic, b.partition));
+        let mut sent = Vec::new();
+        let mut result = Ok(());
+        for (acknowledged, outcome) in
+            join_all(Vec::from_iter(partitions.map(|same| deliver(request, same)))).await
+        {
+            sent.extend(acknowledged);
+            result = result.and(outcome);
+        }
         if self.is_redrive() && repeats::may_remember(request, &self.topic) {
             let places = sent.iter().map(|one| one.source).collect();
             result = result.and(repeats::remember(request, &self.topic, places).await);
         }
-        result.map_err(|error| interrupted(error, sent))?;
+        result.map_err(|error| interrupted(error, &sent))?;
         let target = url_encode(sent.first().map_or(&self.topic, |first| &first.topic));
         let others = sent.chunk_by(|a, b| a.topic == b.topic).skip(1).count();
         Ok(format!("/topics/{target}/messages?sent={}&other_topics={others}", sent.len()))
     }
 
+    pub(super) async fn premises(&self, request: &PageRequest) -> Result<Vec<Premise>, HttpError> {
+        Ok(self.plan(request).await?.1)
+    }
+
     /// Checks all rights and finds all records, so that nothing is sent unless everything can be.
-    async fn plan(&self, request: &PageRequest) -> Result<Vec<Delivery>, HttpError> {
+    async fn plan(&self, request: &PageRequest) -> Result<(Vec<Delivery>, Vec<Premise>), HttpError> {
         request.require(Right::Topic(&[Operation::Read]), &self.topic)?;
-        if self.records.len() > MAX_RECORDS {
-            return Err(places::too_many());
-        }
-        if find(request, &self.topic).await?.id != self.id {
-            let why = format!(
-                "topic {:?} was deleted after the confirmation page was shown; nothing was changed",
-                self.topic
-            );
-            return Err(HttpError::new(StatusCode::CONFLICT, why));
-        }
+        let source = topics::find(&request.app.broker, self.topic.clone()).await?;
+        let source = source.ok_or_else(|| HttpError::no_topic(&self.topic))?;
         let mut found = copy::read(&request.app, &self.topic, &self.records, MAX_TOTAL_BYTES).await?;
-        let mut partition_counts = BTreeMap::new();
+        let mut destinations = BTreeMap::new();
         let mut deliveries = Vec::new();
         let mut bytes = 0;
         for source in &self.records {
@@ -205,46 +194,53 @@ impl Selection {
                     )));
                 }
             };
-            if !partition_counts.contains_key(&topic) {
+            if !destinations.contains_key(&topic) {
                 request.require(Right::Topic(&[Operation::Write]), &topic)?;
-                let count = find(request, &topic).await?.partitions.len();
-                partition_counts.insert(topic.clone(), i32::try_from(count).unwrap_or(i32::MAX));
+                destinations.insert(topic.clone(), Destination::find(request, &topic).await?);
             }
             bytes += record.bytes();
             if bytes > MAX_TOTAL_BYTES {
                 return Err(copy::too_large(MAX_TOTAL_BYTES));
             }
-            let count = partition_counts[&topic];
+            destinations[&topic].check(&place, record.key.as_deref(), record.value.as_deref())?;
+            let count = destinations[&topic].partitions;
             let by_key = || {
                 record.key.as_ref().map_or(partition % count, |key| ottla_client::partition_of(key, count))
             };
             let partition = own_partition.filter(|own| (0..count).contains(own)).unwrap_or_else(by_key);
             deliveries.push(Delivery { source: *source, topic, partition, record });
         }
-        Ok(deliveries)
+        let source = Premise::topic(&self.topic, &source.id);
+        Ok((
+            deliveries,
+            [source].into_iter().chain(destinations.values().flat_map(Destination::premises)).collect(),
+        ))
     }
 }
 
-/// Removes each batch from `unsent` once it is acknowledged.
-async fn deliver(request: &PageRequest, unsent: &mut &[Delivery]) -> Result<(), HttpError> {
+/// Sends the records for one partition, until a batch fails. Returns those that were acknowledged.
+async fn deliver<'a>(request: &PageRequest, all: &'a [Delivery]) -> (&'a [Delivery], Result<(), HttpError>) {
     let timestamp = Timestamp::now().as_millisecond();
-    while let Some(first) = unsent.first() {
+    let mut sent = 0;
+    while let Some(first) = all.get(sent) {
         let mut bytes = 0;
         let fits = |one: &&Delivery| {
             bytes += one.record.bytes();
-            one.topic == first.topic && one.partition == first.partition && bytes <= BATCH_BYTES
+            bytes <= BATCH_BYTES
         };
-        let count = unsent.iter().take_while(fits).count().max(1);
+        let count = all[sent..].iter().take_while(fits).count().max(1);
         let mut batch = BatchBuilder::new(Compression::None);
-        unsent[..count].iter().for_each(|one| one.record.add_to(&mut batch, timestamp));
-        produce(&request.user.local, &first.topic, first.partition, batch).await?;
-        *unsent = &unsent[count..];
+        all[sent..sent + count].iter().for_each(|one| one.record.add_to(&mut batch, timestamp));
+        if let Err(error) = produce(&request.user.local, &first.topic, first.partition, batch).await {
+            return (&all[..sent], Err(error));
+        }
+        sent += count;
     }
-    Ok(())
+    (all, Ok(()))
 }
 
 /// Names what was sent before a failure, so that the user does not send it twice.
-fn interrupted(error: HttpError, sent: &[Delivery]) -> HttpError {
+fn interrupted(error: HttpError, sent: &[&Delivery]) -> HttpError {
     if sent.is_empty() {
         return error;
     }

@@ -43,8 +43,13 @@ impl AclSearch {
             PatternType::Literal => acl.resource_name == WILDCARD,
             PatternType::Prefixed => self.name.starts_with(&acl.resource_name),
         };
+        // A whole principal, as in the links of the Users page, must not select those that only begin with it.
+        let is_of_principal = match self.principal.split_once(':') {
+            Some((_, name)) if !name.is_empty() => acl.principal == self.principal,
+            _ => acl.principal.contains(&self.principal),
+        };
         (applies || acl.resource_name.contains(&self.name))
-            && (acl.principal == EVERY_PRINCIPAL || acl.principal.contains(&self.principal))
+            && (acl.principal == EVERY_PRINCIPAL || is_of_principal)
             && (self.resource_type.is_empty() || acl.resource_type.name() == self.resource_type)
     }
 }

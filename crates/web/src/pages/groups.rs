@@ -7,12 +7,15 @@ use crate::format::moment;
 use crate::history::Subject;
 use crate::layout::Layout;
 use crate::request::PageRequest;
+use crate::shard::blocking::AwaitedTransaction;
 use crate::shard::groups::{self, Epochs, GroupDetail, GroupRow, MemberRow, OffsetRow, QueueDetail};
 use askama::Template;
 use serde::Serialize;
 
 /// Twice the default commit interval of Kafka Streams, which is the longest among the common clients.
 const STUCK_SECONDS: i64 = 60;
+/// A busy pipeline has one for each instance, and only the oldest can be the cause of a standstill.
+const MAX_AWAITED_TRANSACTIONS: usize = 10;
 
 /// The list of groups.
 #[derive(Template, Serialize)]
@@ -44,9 +47,7 @@ pub(crate) async fn groups(request: PageRequest) -> Result<GroupsPage, HttpError
     };
     let mut rows = groups::list(&request.app.broker, request.user.clone(), filter.clone()).await?;
     rows.sort_by_key(|group| std::cmp::Reverse(rank(group)));
-    let skip = request.number("skip")?.unwrap_or(0).min(rows.len());
-    let (groups, left_out) = super::truncate(rows.split_off(skip));
-    let next = (left_out > 0).then(|| request.query_with("skip", &(skip + groups.len()).to_string()));
+    let (groups, left_out, next) = super::paginate(&request, rows)?;
     Ok(GroupsPage { layout: request.layout("Groups", "Groups"), filter, sort, groups, left_out, next })
 }
 
@@ -71,10 +72,13 @@ pub(crate) struct GroupPage {
     uncommitted: i64,
     /// The part of the lag that a read_committed consumer cannot read yet.
     held_back: i64,
+    awaited_transactions: Vec<AwaitedTransaction>,
     members: Vec<MemberRow>,
     members_left_out: usize,
     offsets: Vec<OffsetRow>,
     offsets_left_out: usize,
+    /// The query string for the next page of offsets.
+    next: Option<String>,
     queue: Option<QueueDetail>,
     charts: Vec<Chart>,
     #[serde(flatten)]
@@ -91,7 +95,16 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
     // The history stores only totals across all topics, so the charts would include hidden ones.
     let charts: &[_] = if group.has_hidden_topics { &[] } else { &[chart::LAG, chart::PROGRESS] };
     let GroupDetail {
-        state, protocol_type, protocol, epochs, waiting_for, members, mut offsets, queue, ..
+        state,
+        protocol_type,
+        protocol,
+        epochs,
+        waiting_for,
+        members,
+        mut offsets,
+        queue,
+        mut awaited_transactions,
+        ..
     } = group;
     let lag = queue.as_ref().map_or_else(|| offsets.iter().map(|one| one.lag).sum(), |queue| queue.lag);
     let uncommitted = offsets.iter().filter(|one| one.offset.is_none()).map(|one| one.lag).sum();
@@ -105,11 +118,13 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
         row.stuck_seconds =
             time.map(|time| time.as_secs() as i64).filter(|seconds| *seconds >= STUCK_SECONDS);
     }
+    groups::clear_false_standstills(&request.app.broker, &mut offsets).await;
+    awaited_transactions.truncate(MAX_AWAITED_TRANSACTIONS);
     let stuck = offsets.iter().filter(|row| row.stuck_seconds.is_some());
     let stuck_partitions = stuck.map(|row| format!("{}-{}", row.topic, row.partition)).collect();
     let lag_seconds = offsets.iter().filter_map(|row| row.lag_seconds).max();
     let (members, members_left_out) = super::truncate(members);
-    let (offsets, offsets_left_out) = super::truncate(offsets);
+    let (offsets, offsets_left_out, next) = super::paginate(&request, offsets)?;
     let diagnosis = diagnosis::read(&request, None).await;
     Ok(GroupPage {
         diagnosis: PageFindings::of(&diagnosis, |finding| finding.group.as_ref() == Some(&id)),
@@ -130,6 +145,8 @@ pub(crate) async fn group(request: PageRequest) -> Result<GroupPage, HttpError> 
         members_left_out,
         offsets,
         offsets_left_out,
+        next,
+        awaited_transactions,
         queue,
     })
 }

@@ -3,7 +3,7 @@
 use crate::cookie::set_cookie;
 use crate::error::HttpError;
 use crate::format::sentence;
-use crate::guard::{Form, check_same_origin, see_other};
+use crate::guard::{Form, UNSENT, check_same_origin, see_other};
 use crate::layout::Layout;
 use crate::peer::Peer;
 use crate::request::PageRequest;
@@ -41,7 +41,14 @@ pub(crate) async fn form(request: PageRequest, parts: Parts) -> Result<Response,
         return Ok(see_other("/"));
     }
     request.app.authenticator.channel(&Peer::of(&parts), &parts.headers)?;
-    Ok(page(&request, request.query_param("next"), "", None))
+    let next = request.query_param("next");
+    let was_unsent = next.is_some_and(|next| next.rsplit(['?', '&']).next() == Some(UNSENT));
+    Ok(page(
+        &request,
+        next,
+        "",
+        was_unsent.then(|| "Your session has ended, so nothing was changed.".to_owned()),
+    ))
 }
 
 pub(crate) async fn log_in(request: PageRequest, parts: Parts, body: Body) -> Result<Response, HttpError> {

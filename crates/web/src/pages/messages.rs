@@ -38,12 +38,20 @@ struct MessagesPage<'a> {
     request: &'a PageRequest,
     topic: &'a str,
     columns: Vec<String>,
+    time_range: Option<String>,
 }
 
 impl MessagesPage<'_> {
-    fn new(request: &PageRequest, columns: Vec<String>) -> MessagesPage<'_> {
+    /// The filter is none if the form has an error.
+    fn new<'a>(request: &'a PageRequest, filter: Option<&RecordFilter>) -> MessagesPage<'a> {
         let topic = request.path_param("topic");
-        MessagesPage { layout: request.layout(format!("Topic {topic}"), "Topics"), request, topic, columns }
+        MessagesPage {
+            layout: request.layout(format!("Topic {topic}"), "Topics"),
+            request,
+            topic,
+            columns: filter.iter().flat_map(|filter| &filter.columns).map(|path| path.text.clone()).collect(),
+            time_range: filter.and_then(RecordFilter::time_range),
+        }
     }
 
     fn error(&self, name: &str) -> Option<String> {
@@ -61,13 +69,6 @@ impl MessagesPage<'_> {
         let others = count("other_topics").map(|count| format!(" and {}", plural(count, "other topic")));
         Some(format!("{} sent to {}{}.", plural(sent, "message"), self.topic, others.unwrap_or_default()))
     }
-
-    /// The query for all matches, whichever page of them is shown.
-    fn all_matches(&self, name: &str, value: &str) -> String {
-        let given = CRITERIA.into_iter().filter_map(|name| Some((name, self.request.query_param(name)?)));
-        let mut query = form_urlencoded::Serializer::for_suffix("?".to_owned(), 1);
-        query.extend_pairs(given.filter(|(_, value)| !value.is_empty())).append_pair(name, value).finish()
-    }
 }
 
 /// Matches, and the state of the search after them.
@@ -80,6 +81,8 @@ struct Results {
     found: usize,
     scanned_offsets: i64,
     total_offsets: i64,
+    #[serde(skip)]
+    has_further_matches: bool,
     /// The query that continues with further records.
     next: Option<String>,
     /// Why records with a schema were searched and shown as plain bytes.
@@ -106,13 +109,12 @@ struct RunningSearch {
 }
 
 pub(crate) async fn as_html(request: PageRequest) -> Result<Response, HttpError> {
-    let form = MessagesPage::new(&request, Vec::new());
+    let form = MessagesPage::new(&request, None);
     if !form.is_valid() {
         return Ok((StatusCode::BAD_REQUEST, html(&form)).into_response());
     }
     let search = RunningSearch::start(request).await?;
-    let columns = search.search.filter.columns.iter().map(|path| path.text.clone()).collect();
-    let page = MessagesPage::new(&search.request, columns);
+    let page = MessagesPage::new(&search.request, Some(&search.search.filter));
     let mut head = page.render().map_err(unreadable)?;
     let tail = head.split_off(head.find(RESULTS).unwrap_or(head.len()));
     let results = stream::unfold(Some(search), |search| async {
@@ -173,6 +175,7 @@ impl RunningSearch {
             found: self.found,
             scanned_offsets: self.search.scanned(),
             total_offsets: self.search.total,
+            has_further_matches: self.search.has_further_matches(),
             next: ends.map(|ends| self.request.query_with(order.continuation_parameter(), &ends.join("."))),
             unseen_fields: self.search.filter.unseen_paths(),
             order,

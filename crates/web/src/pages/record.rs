@@ -87,14 +87,7 @@ impl RecordBatchAt {
         let (Ok(partition), Ok(offset)) = (partition.parse(), offset.parse()) else {
             return Err(missing);
         };
-        let query = RecordQuery {
-            topic: topic.to_owned(),
-            partition,
-            offset: Some(offset),
-            count: 1,
-            end: None,
-            max_bytes: 1,
-        };
+        let query = RecordQuery { topic: topic.to_owned(), partition, offset, end: None, max_bytes: 1 };
         let range = records::read(&request.app.broker, query).await;
         let range = range.map_err(|error| http_error(error, topic, partition))?;
         Ok(RecordBatchAt { range, offset, missing })

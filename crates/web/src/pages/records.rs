@@ -6,10 +6,11 @@ use crate::format::moment;
 use crate::layout::Layout;
 use crate::record::{DEFAULT_SHOWN, MAX_DECOMPRESSED, RecordRow, http_error, offset_of};
 use crate::request::PageRequest;
-use crate::shard::records::{self, RecordQuery, RecordRange};
+use crate::shard::records::{self, ReadError, RecordQuery, RecordRange, WINDOW_BYTES};
 use askama::Template;
-use ottla_wire::batch::{BatchError, BatchHeader, RecordSet, split};
+use ottla_wire::batch::{Batch, BatchError, BatchHeader, RecordSet, split};
 use serde::Serialize;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 /// Rows that are shown by default, and at most.
@@ -47,11 +48,15 @@ pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpErr
     let partition: i32 = partition
         .parse()
         .map_err(|_| HttpError::not_found(format!("{partition:?} is not a partition number")))?;
-    let offset = request.number::<i64>("offset")?;
     let count = request.number::<usize>("count")?.unwrap_or(DEFAULT_ROWS).clamp(1, MAX_ROWS);
     let shown = request.number::<usize>("bytes")?.unwrap_or(DEFAULT_SHOWN).clamp(1, MAX_SHOWN / count);
-    let query =
-        RecordQuery { topic: topic.clone(), partition, offset, count, end: None, max_bytes: MAX_BYTES };
+    let offset = match request.number("offset")? {
+        Some(offset) => offset,
+        None => {
+            start_before(&request, partition, request.number("before")?.unwrap_or(i64::MAX), count).await?
+        }
+    };
+    let query = RecordQuery { topic: topic.clone(), partition, offset, end: None, max_bytes: MAX_BYTES };
     let range = records::read(&request.app.broker, query).await;
     let range = range.map_err(|error| http_error(error, &topic, partition))?;
     let decoder = request.decoder(&topic);
@@ -74,6 +79,53 @@ pub(crate) async fn records(request: PageRequest) -> Result<RecordsPage, HttpErr
         records,
         next_offset,
     })
+}
+
+/// The offset from which `count` records precede `end`. Compaction leaves gaps, so the batches must be read.
+async fn start_before(
+    request: &PageRequest,
+    partition: i32,
+    end: i64,
+    count: usize,
+) -> Result<i64, HttpError> {
+    let topic = request.path_param("topic");
+    let broker = &request.app.broker;
+    let failed = |error| http_error(error, topic, partition);
+    let ranges = records::search_ranges(broker, topic.to_owned(), None).await?.unwrap_or_default();
+    let own = ranges.into_iter().find(|range| range.partition == partition);
+    let all = own.ok_or_else(|| failed(ReadError::NoPartition))?.offsets;
+    let mut unread = all.start..end.min(all.end);
+    let mut remaining = count;
+    let mut bytes = 0;
+    // The page itself would end after this many bytes, and must reach `end`.
+    while !unread.is_empty() && bytes + 2 * WINDOW_BYTES <= MAX_BYTES {
+        let (from, pieces) =
+            records::read_last(broker, topic, partition, unread.clone()).await.map_err(failed)?;
+        bytes += pieces.iter().flat_map(|piece| &piece.chunks).map(|chunk| chunk.len() as u64).sum::<u64>();
+        let window = from..unread.end;
+        let offsets = request.app.in_background(move || last_offsets(&pieces, &window, remaining)).await?;
+        if let Some(first) = offsets.get(remaining - 1) {
+            return Ok(*first);
+        }
+        remaining -= offsets.len();
+        unread.end = from;
+    }
+    Ok(unread.end)
+}
+
+/// The offsets of the last `count` records in a window, the last one first. An unreadable batch is one row.
+fn last_offsets(pieces: &[RecordRange], window: &Range<i64>, count: usize) -> Vec<i64> {
+    let batches =
+        Vec::from_iter(pieces.iter().flat_map(|piece| &piece.chunks).flat_map(split).map_while(Result::ok));
+    let of_batch = |batch: &Batch| {
+        let header = batch.header();
+        batch.records(MAX_DECOMPRESSED).map_or_else(
+            |_| vec![header.base_offset],
+            |set| set.iter().map_while(Result::ok).map(|record| offset_of(header, &record)).collect(),
+        )
+    };
+    let offsets = batches.iter().rev().flat_map(|batch| of_batch(batch).into_iter().rev());
+    offsets.filter(|offset| window.contains(offset)).take(count).collect()
 }
 
 /// Builds the rows of a page from the batches that were read.
@@ -134,12 +186,5 @@ impl Rows<'_> {
 
     fn is_full(&self) -> bool {
         self.rows.len() >= self.count || !self.rows.is_empty() && Instant::now() >= self.deadline
-    }
-}
-
-impl RecordsPage {
-    /// The first offset of the page before.
-    fn previous_offset(&self) -> i64 {
-        (self.offset - i64::try_from(self.count).unwrap_or(0)).max(self.start)
     }
 }

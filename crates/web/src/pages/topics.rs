@@ -59,9 +59,7 @@ pub(crate) async fn topics(request: PageRequest) -> Result<TopicsPage, HttpError
         _ => return Err(HttpError::bad_request("sort by name, partitions, offsets, size, rate or newest")),
     };
     rows.sort_by(|a, b| rank(b).total_cmp(&rank(a)));
-    let skip = request.number("skip")?.unwrap_or(0).min(rows.len());
-    let (topics, left_out) = super::truncate(rows.split_off(skip));
-    let next = (left_out > 0).then(|| request.query_with("skip", &(skip + topics.len()).to_string()));
+    let (topics, left_out, next) = super::paginate(&request, rows)?;
     Ok(TopicsPage { layout: request.layout("Topics", "Topics"), filter, sort, topics, left_out, next })
 }
 
@@ -80,6 +78,8 @@ pub(crate) struct TopicPage {
     subjects_left_out: usize,
     partitions: Vec<PartitionRow>,
     partitions_left_out: usize,
+    /// The query string for the next page of partitions.
+    next: Option<String>,
     producers: Vec<ProducerRow>,
     producers_left_out: usize,
     /// The groups that read the topic, each with its lag in this topic.
@@ -93,8 +93,7 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
     let topic = topics::find(&request.app.broker, name.clone()).await?;
     let mut topic = topic.ok_or_else(|| HttpError::no_topic(&name))?;
     topic.restrict_to(&request.user, &name);
-    let (partitions, partitions_left_out) = super::truncate(topic.partitions);
-    let (producers, producers_left_out) = super::truncate(topic.producers);
+    let (partitions, partitions_left_out, next) = super::paginate(&request, topic.partitions)?;
     let query = lag::LagQuery { topic: Some(name.clone()), ..Default::default() };
     let mut consumers = lag::of_groups(&request.app.broker, query).await?;
     let mut subjects =
@@ -123,7 +122,8 @@ pub(crate) async fn topic(request: PageRequest) -> Result<TopicPage, HttpError> 
         configs: topic.configs,
         partitions,
         partitions_left_out,
-        producers,
-        producers_left_out,
+        next,
+        producers: topic.producers,
+        producers_left_out: topic.producers_left_out,
     })
 }

@@ -7,7 +7,9 @@ use crate::format::{moment, span};
 use crate::history::Subject;
 use crate::layout::Layout;
 use crate::request::PageRequest;
-use crate::shard::transactions::{self, BlockedPartition, TransactionDetail, TransactionRow};
+use crate::shard::transactions::{
+    self, BlockedPartition, TransactionDetail, TransactionQuery, TransactionRow,
+};
 use askama::Template;
 use ottla_doctor::TransactionStory;
 use serde::Serialize;
@@ -34,16 +36,16 @@ pub(crate) struct TransactionsPage {
 
 pub(crate) async fn transactions(request: PageRequest) -> Result<TransactionsPage, HttpError> {
     let filter = request.query_param("q").unwrap_or_default().to_owned();
-    let (mut rows, mut blocked) = transactions::list(&request.app.broker, filter.clone()).await?;
     let user = &request.user;
-    rows.retain(|row| user.sees_transactional_id(&row.id));
+    let mut blocked = transactions::blocked_partitions(&request.app.broker).await?;
     blocked.retain(|row| user.sees_topic(&row.topic));
     blocked.iter_mut().for_each(|row| row.held.restrict_to(user));
     let min_age_seconds = request.number::<u32>("min_age_seconds")?;
-    rows.retain(|row| row.age_ms >= min_age_seconds.map(|seconds| i64::from(seconds) * 1000));
+    let min_age_ms = min_age_seconds.map(|seconds| i64::from(seconds) * 1000);
+    let query = TransactionQuery { user: user.clone(), id_part: filter.clone(), min_age_ms };
+    let (transactions, left_out) = transactions::list(&request.app.broker, query).await?;
     let charts: &[_] = if user.sees_cluster() { &[chart::TRANSACTIONS] } else { &[] };
     let charts = request.app.charts(Subject::Broker, charts, request.chart_minutes());
-    let (transactions, left_out) = super::truncate(rows);
     let (held, held_left_out) = super::truncate(blocked);
     let layout = request.layout("Transactions", "Transactions");
     Ok(TransactionsPage {
@@ -91,7 +93,7 @@ pub(crate) async fn transaction(request: PageRequest) -> Result<TransactionPage,
 }
 
 /// Looks up the transactional id of a request.
-pub(super) async fn find(request: &PageRequest) -> Result<TransactionDetail, HttpError> {
+pub(crate) async fn find(request: &PageRequest) -> Result<TransactionDetail, HttpError> {
     let id = request
         .query_param("id")
         .ok_or_else(|| HttpError::bad_request("specify a transactional id: ?id=NAME"))?;

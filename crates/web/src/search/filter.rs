@@ -3,7 +3,7 @@
 use super::Order;
 use crate::decoder::{RecordDecoder, RecordPart};
 use crate::error::HttpError;
-use crate::format::{ByteText, from_hex, parse_moment};
+use crate::format::{ByteText, from_hex, moment, parse_last_moment, parse_moment};
 use crate::record::DEFAULT_SHOWN;
 use crate::request::PageRequest;
 use data_encoding::HEXLOWER;
@@ -42,10 +42,21 @@ pub(crate) fn input_error(request: &PageRequest, name: &str) -> Option<String> {
     let text = request.query_param(name).filter(|text| !text.trim().is_empty())?;
     match name {
         "where" => text.parse::<Filter>().err(),
-        "from" | "until" => parse_moment(text).err(),
+        "from" => parse_moment(text).err(),
+        "until" => parse_until(request, text).err(),
         "columns" => parse_columns(text).err(),
         "partition" | "offset" => request.number::<i64>(name).err().map(|error| error.error),
         _ => None,
+    }
+}
+
+fn parse_until(request: &PageRequest, text: &str) -> Result<i64, String> {
+    let until = parse_last_moment(text)?;
+    match parse_moment(&request.text("from")) {
+        Ok(from) if from > until => {
+            Err(format!("the range ends before its start, which is {} UTC", moment(from)))
+        }
+        _ => Ok(until),
     }
 }
 
@@ -65,7 +76,7 @@ impl RecordFilter {
     /// The filter in the query of a request.
     pub(crate) fn of(request: &PageRequest) -> Result<RecordFilter, HttpError> {
         let given = |name| request.query_param(name).filter(|text| !text.trim().is_empty());
-        let time = |name| given(name).map(parse_moment).transpose().map_err(HttpError::bad_request);
+        let until = given("until").map(|text| parse_until(request, text));
         let fields = given("where").map(str::parse::<Filter>).transpose().map_err(HttpError::bad_request)?;
         let columns = given("columns").map(parse_columns).transpose().map_err(HttpError::bad_request)?;
         Ok(RecordFilter {
@@ -76,9 +87,18 @@ impl RecordFilter {
             fields,
             order: given("order").map_or(Ok(Order::Newest), Order::parse).map_err(HttpError::bad_request)?,
             unseen_paths: Mutex::default(),
-            from_ms: time("from")?,
-            until_ms: time("until")?,
+            from_ms: given("from").map(parse_moment).transpose().map_err(HttpError::bad_request)?,
+            until_ms: until.transpose().map_err(HttpError::bad_request)?,
         })
+    }
+
+    /// The time range as it was understood; none if it is unlimited.
+    pub(crate) fn time_range(&self) -> Option<String> {
+        match (self.from_ms.map(moment), self.until_ms.map(moment)) {
+            (Some(from), Some(until)) => Some(format!("From {from} until {until} UTC.")),
+            (Some(from), None) => Some(format!("From {from} UTC.")),
+            (None, until) => Some(format!("Until {} UTC.", until?)),
+        }
     }
 
     /// Whether the record matches, or may match once it is decoded.
@@ -102,12 +122,17 @@ impl RecordFilter {
     /// Whether a candidate matches.
     pub(crate) fn matches(&self, record: &Record<'_>, decoder: &mut RecordDecoder) -> bool {
         let has_texts = RecordPart::ALL.into_iter().all(|part| {
-            self.is_in_bytes(record, part)
-                || decoder
-                    .json(record, part)
-                    .iter()
-                    .flat_map(views)
-                    .any(|json| has_text(json, self.text(part)))
+            let text = self.text(part);
+            let bytes = part.bytes(record).unwrap_or_default();
+            has_text(bytes, text)
+                || match decoder.json(record, part) {
+                    // The page shows JSON, so digits are hex only if the user says so.
+                    Some(decoded) => {
+                        views(&decoded).into_iter().any(|json| has_text(json, text))
+                            || (text.starts_with("0x") && has_hex(bytes, text))
+                    }
+                    None => has_hex(bytes, text),
+                }
         });
         let Some(fields) = self.fields.as_ref().filter(|_| has_texts) else { return has_texts };
         let decoded = decoder.json(record, RecordPart::Value);
@@ -150,9 +175,13 @@ impl RecordFilter {
     fn is_in_bytes(&self, record: &Record<'_>, part: RecordPart) -> bool {
         let bytes = part.bytes(record).unwrap_or_default();
         let text = self.text(part);
-        has_text(bytes, text)
-            || from_hex(text).is_some_and(|wanted| has_bytes(bytes, &wanted) && is_shown_as_hex(bytes))
+        has_text(bytes, text) || has_hex(bytes, text)
     }
+}
+
+/// Whether the text occurs in the hex of binary data.
+fn has_hex(bytes: &[u8], text: &str) -> bool {
+    from_hex(text).is_some_and(|wanted| has_bytes(bytes, &wanted) && is_shown_as_hex(bytes))
 }
 
 /// The forms of a decoded value, the plain one first.

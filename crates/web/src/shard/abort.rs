@@ -5,8 +5,10 @@ use ottla_broker::host::HostError;
 use ottla_core::transactions::{AbortTransaction, NotOpen};
 use ottla_core::{Attributed, Author};
 use ottla_types::{Millis, ProducerEpoch, ProducerId};
+use serde::{Deserialize, Serialize};
 
 /// The transaction to abort, named so exactly that no later transaction of the same id is aborted instead.
+#[derive(Clone, Hash, Deserialize, Serialize)]
 pub(crate) struct Target {
     pub(crate) transactional_id: String,
     pub(crate) producer_id: i64,

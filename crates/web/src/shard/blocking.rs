@@ -7,7 +7,8 @@ use ottla_core::partitions::{Holder, Partition};
 use ottla_types::record::TransactionStatus;
 use ottla_types::{Millis, ProducerId, debug_check_eq};
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The transaction that holds back the last stable offset of a partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -31,6 +32,19 @@ impl Blocker {
     pub(crate) fn restrict_to(&mut self, user: &User) {
         self.transactional_id.take_if(|id| !user.sees_transactional_id(id));
     }
+}
+
+/// An open transaction that a group waits for.
+#[derive(Serialize)]
+pub(crate) struct AwaitedTransaction {
+    pub(crate) producer_id: i64,
+    /// None if it has none, or if the user may not describe it.
+    pub(crate) transactional_id: Option<String>,
+    pub(crate) age_ms: Option<i64>,
+    /// Whether it holds back records that the group has not read.
+    pub(crate) holds_records: bool,
+    /// Whether it has staged offsets for the group. Until it ends, a consumer that starts gets no offsets (T-181).
+    pub(crate) has_staged_offsets: bool,
 }
 
 /// The open transactions by producer id: transactional id, start and timeout.
@@ -80,6 +94,27 @@ impl<'a> OpenTransactions<'a> {
                 }
             }
         })
+    }
+
+    /// The transactions of these producers, the oldest first.
+    pub(super) fn awaited(
+        &self,
+        holders: &BTreeSet<ProducerId>,
+        stagers: &BTreeSet<ProducerId>,
+    ) -> Vec<AwaitedTransaction> {
+        let describe = |producer_id: &ProducerId| {
+            let known = self.by_producer.get(producer_id);
+            AwaitedTransaction {
+                producer_id: producer_id.0,
+                transactional_id: known.map(|(id, ..)| (*id).to_owned()),
+                age_ms: known.map(|(_, started, _)| self.now.since(*started).0),
+                holds_records: holders.contains(producer_id),
+                has_staged_offsets: stagers.contains(producer_id),
+            }
+        };
+        let mut all = Vec::from_iter(holders.union(stagers).map(describe));
+        all.sort_by_key(|one| Reverse(one.age_ms.unwrap_or(i64::MAX)));
+        all
     }
 
     fn describe_open(&self, producer_id: ProducerId, first_offset: i64) -> String {

@@ -44,6 +44,17 @@ pub(crate) async fn of_broker(broker: &Context) -> Result<Vec<KeySection>, HostE
     broker.host().read(|shard, _| sections(Some(shard.catalog()))).await
 }
 
+/// The value that a topic has for a key unless it sets its own.
+pub(crate) async fn topic_default(broker: &Context, name: String) -> Result<Option<String>, HostError> {
+    let Some(key) = TOPIC_KEYS.iter().find(|key| key.name == name) else { return Ok(None) };
+    broker.host().read(move |shard, _| KeyRow::of_topic_key(key, Some(shard.catalog())).value).await
+}
+
+/// Empty for a key without a value.
+pub(crate) fn value_in<'a>(keys: &'a [KeyRow], name: &str) -> &'a str {
+    keys.iter().find(|key| key.name == name).and_then(|key| key.value.as_deref()).unwrap_or_default()
+}
+
 /// The keys of a topic; none if no topic has the name.
 pub(crate) async fn of_topic(broker: &Context, name: String) -> Result<Option<Vec<KeyRow>>, HostError> {
     let read = broker.host().read(move |shard, _| {

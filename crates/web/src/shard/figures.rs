@@ -1,21 +1,19 @@
 //! The figures of topics, groups and transactions. They are read in pieces, between which clients are served.
 
-use super::group_ranking::{self, RankedGroup};
+use super::group_ranking::{RankedGroup, ranked_groups};
 use super::lag::{self, TopicLag};
 use super::lag_age::{AGE_READ_TIME, MAX_AGE_READS, OldestUnread};
 use super::lag_largest::Largest;
+use super::pieces::{self, View};
 use super::topics::partitions;
 use ottla_broker::host::HostError;
 use ottla_broker::{Context, TopicLayout};
+use ottla_core::catalog::Topic;
 use ottla_core::groups::GroupState;
 use ottla_core::registry::RegistryCounts;
 use ottla_core::{Shard, StateBytes};
 use ottla_types::Millis;
 use std::sync::Arc;
-use std::vec;
-
-/// How many topics, partitions, groups and offsets are read in one piece.
-const ITEMS_PER_PIECE: usize = 4000;
 
 /// The states of a group, by Kafka's names.
 pub(crate) const GROUP_STATES: [GroupState; 7] = [
@@ -107,27 +105,13 @@ pub(crate) struct OffsetFigures {
 /// Reads the current values.
 pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError> {
     // Metrics are needed most when the disk is slow, so do not wait for it.
-    let host = broker.host();
-    let mut figures = host.peek(|shard, now, _| ShardFigures::totals(shard, now)).await?;
-    let mut cursor = Some(String::new());
-    while let Some(first) = cursor {
-        (cursor, figures) =
-            host.peek(move |shard, _, _| (figures.add_topics(shard, &first), figures)).await?;
-        tokio::task::yield_now().await;
-    }
+    let totals = broker.host().peek(|shard, now, _| ShardFigures::totals(shard, now)).await?;
+    let mut figures = pieces::topics(broker, totals, ShardFigures::add_topic).await?;
     // The node's own traffic needs the names of topics, but no groups.
     let groups = if broker.omits_cluster_metrics() { Vec::new() } else { ranked_groups(broker).await? };
     figures.groups_by_state =
         GROUP_STATES.map(|state| groups.iter().filter(|group| group.state == state).count());
-    let mut groups = groups.into_iter();
-    while groups.len() > 0 {
-        let piece = host.peek(move |shard, _, _| {
-            figures.add_groups(shard, &mut groups);
-            (groups, figures)
-        });
-        (groups, figures) = piece.await?;
-        tokio::task::yield_now().await;
-    }
+    let mut figures = pieces::each(broker, figures, groups, ShardFigures::add_group).await?;
     figures.add_worst_lags();
     if figures.left_out > 0 {
         // Log only once instead of on every scrape. The metric reports the current count.
@@ -151,20 +135,6 @@ pub(crate) async fn figures(broker: &Context) -> Result<ShardFigures, HostError>
     // If the disk is slow, the remaining values stay estimates.
     let _ = tokio::time::timeout(AGE_READ_TIME, refine).await;
     Ok(figures)
-}
-
-async fn ranked_groups(broker: &Context) -> Result<Vec<RankedGroup>, HostError> {
-    let mut groups = Vec::new();
-    let mut cursor = Some(String::new());
-    while let Some(first) = cursor {
-        let piece = broker.host().peek(move |shard, now, _| {
-            (group_ranking::add_piece(&mut groups, shard, now, &first, ITEMS_PER_PIECE), groups)
-        });
-        (cursor, groups) = piece.await?;
-        tokio::task::yield_now().await;
-    }
-    group_ranking::sort(&mut groups);
-    Ok(groups)
 }
 
 impl ShardFigures {
@@ -194,52 +164,39 @@ impl ShardFigures {
         }
     }
 
-    /// Adds one piece of the topics, starting at the name `first`. Returns the name at which the next piece starts.
-    fn add_topics(&mut self, shard: &Shard, first: &str) -> Option<String> {
-        let mut seen = 0;
-        for topic in shard.catalog().topics_by_name_from(first) {
-            if seen >= ITEMS_PER_PIECE {
-                return Some(topic.name.clone());
-            }
-            seen += 1 + topic.partitions as usize;
-            let index = self.topics.len();
-            if index < self.max_series {
-                self.topics.push(TopicFigures { name: topic.name.clone(), layout: topic.into() });
-            } else {
-                self.left_out += 1;
-            }
-            for (number, partition) in partitions(shard, topic) {
-                self.producers += partition.producer_count();
-                if index >= self.max_series || self.partitions.len() >= self.max_series {
-                    self.left_out += 1;
-                    continue;
-                }
-                self.partitions.push(PartitionFigures {
-                    topic: index,
-                    partition: number,
-                    start: partition.log_start().0,
-                    last_stable: partition.last_stable().0,
-                    high_watermark: partition.high_watermark().0,
-                    bytes: partition.bytes(),
-                });
-            }
+    fn add_topic(&mut self, view: View<'_>, topic: &Topic) -> usize {
+        let index = self.topics.len();
+        if index < self.max_series {
+            self.topics.push(TopicFigures { name: topic.name.clone(), layout: topic.into() });
+        } else {
+            self.left_out += 1;
         }
-        None
+        for (number, partition) in partitions(view.shard, topic) {
+            self.producers += partition.producer_count();
+            if index >= self.max_series || self.partitions.len() >= self.max_series {
+                self.left_out += 1;
+                continue;
+            }
+            self.partitions.push(PartitionFigures {
+                topic: index,
+                partition: number,
+                start: partition.log_start().0,
+                last_stable: partition.last_stable().0,
+                high_watermark: partition.high_watermark().0,
+                bytes: partition.bytes(),
+            });
+        }
+        topic.partitions as usize
     }
 
-    /// Adds one piece of the remaining groups.
-    fn add_groups(&mut self, shard: &Shard, groups: &mut vec::IntoIter<RankedGroup>) {
-        let mut seen = 0;
-        while seen < ITEMS_PER_PIECE
-            && let Some(group) = groups.next()
-        {
-            seen += 1 + group.members + self.add_lags(shard, &group);
-            if self.groups.len() < self.max_series {
-                self.groups.push(GroupFigures { id: group.id, members: group.members });
-            } else {
-                self.left_out += 1;
-            }
+    fn add_group(&mut self, view: View<'_>, group: RankedGroup) -> usize {
+        let work = group.members + self.add_lags(view.shard, &group);
+        if self.groups.len() < self.max_series {
+            self.groups.push(GroupFigures { id: group.id, members: group.members });
+        } else {
+            self.left_out += 1;
         }
+        work
     }
 
     /// Adds the offsets of a group. Its sums cover the partitions without a series too. Returns the number of its

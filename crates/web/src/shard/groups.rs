@@ -5,9 +5,10 @@ mod streams;
 
 pub(crate) use share::QueueDetail;
 
-use super::blocking::{Blocker, OpenTransactions};
+use super::blocking::{AwaitedTransaction, Blocker, OpenTransactions};
 use super::lag::{self, GroupLag, LagQuery, PartitionLag};
 use super::lag_age::{AGE_READ_TIME, MAX_AGE_READS, OldestUnread};
+use super::records;
 use crate::format::ByteText;
 use crate::user::User;
 use ottla_broker::Context;
@@ -16,7 +17,7 @@ use ottla_core::Shard;
 use ottla_core::catalog::Catalog;
 use ottla_core::groups::{ConsumerGroupView, ConsumerView, GroupState, GroupView, MemberView, member_epoch};
 use ottla_core::offsets::OffsetLookup;
-use ottla_types::{Millis, TopicPartition};
+use ottla_types::{ProducerId, TopicPartition};
 use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -54,6 +55,7 @@ pub(crate) struct GroupDetail {
     pub(crate) waiting_for: Option<String>,
     pub(crate) members: Vec<MemberRow>,
     pub(crate) offsets: Vec<OffsetRow>,
+    pub(crate) awaited_transactions: Vec<AwaitedTransaction>,
     /// Set for a share group.
     pub(crate) queue: Option<QueueDetail>,
     /// Whether the group reads topics that the user may not describe.
@@ -138,11 +140,15 @@ pub(crate) async fn find(broker: &Context, user: User, id: String) -> Result<Opt
     let read = broker.host().read(move |shard, now| {
         let mut lags = lag::of_group(shard, &id);
         let has_hidden_topics = hide_topics(&mut lags, &user);
+        let open = OpenTransactions::new(shard, now);
+        let held = lags.iter().filter(|one| one.held_back() > 0);
+        let holders = held.filter_map(|one| open.blocker(one.log)?.producer_id).map(ProducerId).collect();
+        let awaited_transactions = open.awaited(&holders, &shard.offsets().stagers_of(&id).collect());
         let detail = match shard.groups().share(&id) {
             Some(group) => share::detail(shard, &user, group, now),
-            None => GroupDetail::of(shard, &user, &id, offset_rows(shard, &id, lags, now))?,
+            None => GroupDetail::of(shard, &user, &id, offset_rows(shard, &id, lags, &open))?,
         };
-        Some(GroupDetail { has_hidden_topics, ..detail }.restricted_to(&user))
+        Some(GroupDetail { has_hidden_topics, awaited_transactions, ..detail }.restricted_to(&user))
     });
     Ok(read.await?.map(GroupDetail::with_missing_members))
 }
@@ -162,6 +168,19 @@ pub(crate) async fn add_lag_seconds(broker: &Context, rows: &mut [OffsetRow]) ->
         row.lag_seconds = row.oldest_unread.map(|oldest| (now.0 - oldest.timestamp_ms).max(0) / 1000);
     }
     Ok(())
+}
+
+/// Takes back `stuck_seconds` where only aborted records and markers remain, which most consumers never commit.
+pub(crate) async fn clear_false_standstills(broker: &Context, rows: &mut [OffsetRow]) {
+    let check = async {
+        for row in rows.iter_mut().filter(|row| row.stuck_seconds.is_some()) {
+            let unread = row.offset.unwrap_or(0)..row.high_watermark;
+            if matches!(records::has_visible(broker, &row.topic, row.partition, unread).await, Ok(false)) {
+                row.stuck_seconds = None;
+            }
+        }
+    };
+    let _ = tokio::time::timeout(AGE_READ_TIME, check).await;
 }
 
 /// Removes the topics that the user may not describe. Returns whether there were any.
@@ -209,6 +228,9 @@ impl GroupDetail {
             }
         }
         self.offsets.iter_mut().flat_map(|one| &mut one.held).for_each(|held| held.restrict_to(user));
+        for awaited in &mut self.awaited_transactions {
+            awaited.transactional_id.take_if(|id| !user.sees_transactional_id(id));
+        }
         self
     }
 
@@ -296,8 +318,12 @@ impl GroupRow {
     }
 }
 
-fn offset_rows(shard: &Shard, group_id: &str, lags: Vec<PartitionLag<'_>>, now: Millis) -> Vec<OffsetRow> {
-    let open = OpenTransactions::new(shard, now);
+fn offset_rows(
+    shard: &Shard,
+    group_id: &str,
+    lags: Vec<PartitionLag<'_>>,
+    open: &OpenTransactions<'_>,
+) -> Vec<OffsetRow> {
     let row = |one: PartitionLag<'_>| {
         let committed = match shard.offsets().fetch(group_id, one.at, false) {
             OffsetLookup::Offset(committed) => Some(committed),

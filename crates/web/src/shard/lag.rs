@@ -3,21 +3,20 @@
 //! A group reads the topics in which it has an offset or an assignment. A partition of these topics without a committed
 //! offset counts from its start, because the broker does not know the consumers' `auto.offset.reset`.
 
+use super::pieces;
 use super::topics::partitions;
 use ottla_broker::Context;
 use ottla_broker::host::HostError;
 use ottla_core::Shard;
 use ottla_core::catalog::Topic;
+use ottla_core::groups::GroupListing;
 use ottla_core::offsets::OffsetLookup;
 use ottla_core::partitions::Partition;
-use ottla_types::TopicPartition;
+use ottla_types::{TopicId, TopicPartition};
 use ottla_wire::messages::{ConsumerProtocolAssignment, Message};
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-/// The shard is released after the group with which this many partitions and offsets have been read.
-const ENTRIES_PER_READ: usize = 8192;
 /// What a group counts for, besides its partitions and offsets.
 const ENTRIES_PER_GROUP: usize = 16;
 
@@ -86,53 +85,36 @@ impl PartitionLag<'_> {
     }
 }
 
-/// Reads in pieces, and clients are served in between. Does not wait for the log, because an idle leader on a bucket
-/// would have to renew its lease with a write.
+/// Does not wait for the log.
 pub(crate) async fn of_groups(broker: &Context, query: LagQuery) -> Result<Vec<GroupLag>, HostError> {
-    let query = Arc::new(query);
-    let mut all = Vec::new();
-    let mut cursor = Some(String::new());
-    while let Some(first) = cursor {
-        let query = Arc::clone(&query);
-        let (piece, next) = broker.host().peek(move |shard, _, _| query.read_piece(shard, &first)).await?;
-        all.extend(piece);
-        cursor = next;
-        tokio::task::yield_now().await;
-    }
-    Ok(all)
+    let read = pieces::groups(broker, (query, Vec::new()), |(query, all), view, group| {
+        query.add(all, view.shard, group)
+    });
+    Ok(read.await?.1)
 }
 
 impl LagQuery {
-    /// The groups from the id `first` on, and the id at which the next piece begins.
-    fn read_piece(&self, shard: &Shard, first: &str) -> (Vec<GroupLag>, Option<String>) {
-        let mut piece = Vec::new();
-        let mut entries = 0;
-        for group in shard.groups().list_from(first) {
-            let id = group.group_id;
-            if entries >= ENTRIES_PER_READ {
-                return (piece, Some(id.to_owned()));
-            }
-            entries += ENTRIES_PER_GROUP + group.members;
-            if !id.contains(&self.id_part) {
-                continue;
-            }
-            let mut topics = topics_of(shard, id);
-            topics.retain(|name, _| self.topic.as_deref().is_none_or(|wanted| wanted == *name));
-            let lags = in_topics(shard, id, topics.into_values());
-            let (offsets, _) = shard.offsets().version(id);
-            entries += offsets + lags.len();
-            if self.topic.is_none() || !lags.is_empty() {
-                piece.push(GroupLag {
-                    id: id.to_owned(),
-                    state: group.state.name(),
-                    members: group.members,
-                    group_type: group.group_type.name(),
-                    protocol_type: group.protocol_type.to_owned(),
-                    topics: by_topic(&lags),
-                });
-            }
+    /// Returns the work that it took.
+    fn add(&self, all: &mut Vec<GroupLag>, shard: &Shard, group: &GroupListing<'_>) -> usize {
+        let id = group.group_id;
+        if !id.contains(&self.id_part) {
+            return group.members;
         }
-        (piece, None)
+        let mut topics = topics_of(shard, id);
+        topics.retain(|name, _| self.topic.as_deref().is_none_or(|wanted| wanted == *name));
+        let lags = in_topics(shard, id, topics.into_values());
+        if self.topic.is_none() || !lags.is_empty() {
+            all.push(GroupLag {
+                id: id.to_owned(),
+                state: group.state.name(),
+                members: group.members,
+                group_type: group.group_type.name(),
+                protocol_type: group.protocol_type.to_owned(),
+                topics: by_topic(&lags),
+            });
+        }
+        let (offsets, _) = shard.offsets().version(id);
+        ENTRIES_PER_GROUP + group.members + offsets + lags.len()
     }
 }
 
@@ -226,6 +208,7 @@ pub(crate) struct GroupPositions {
 /// The offset of a group in a partition, and the bounds of the partition.
 pub(crate) struct Position {
     pub(crate) topic: String,
+    pub(crate) topic_id: TopicId,
     pub(crate) partition: i32,
     pub(crate) offset: Option<i64>,
     pub(crate) start: i64,
@@ -236,6 +219,7 @@ pub(crate) struct Position {
 pub(crate) async fn positions(broker: &Context, id: String) -> Result<Option<GroupPositions>, HostError> {
     let position = |one: PartitionLag<'_>| Position {
         topic: one.topic.to_owned(),
+        topic_id: one.at.topic,
         partition: one.at.partition,
         offset: one.offset,
         start: one.log.log_start().0,

@@ -50,14 +50,8 @@ impl OldestUnread {
         mut offset: i64,
     ) -> Result<Option<OldestUnread>, ReadError> {
         loop {
-            let query = RecordQuery {
-                end: None,
-                topic: topic.to_owned(),
-                partition,
-                offset: Some(offset),
-                count: 1,
-                max_bytes: READ_BYTES,
-            };
+            let query =
+                RecordQuery { end: None, topic: topic.to_owned(), partition, offset, max_bytes: READ_BYTES };
             let before = offset;
             for batch in
                 records::read(broker, query).await?.chunks.iter().flat_map(split).map_while(Result::ok)

@@ -16,6 +16,8 @@ use std::ops::Range;
 
 /// Bytes of batches that one step of a search reads.
 pub(crate) const WINDOW_BYTES: u64 = 256 << 10;
+/// How many windows of aborted records are passed in search of a visible one.
+const MAX_HIDDEN_WINDOWS: usize = 64;
 /// How many times a read is retried because its segment or run was freed.
 const MAX_REPLANS: usize = 8;
 
@@ -24,9 +26,8 @@ const MAX_REPLANS: usize = 8;
 pub(crate) struct RecordQuery {
     pub(crate) topic: String,
     pub(crate) partition: i32,
-    /// The first offset, clamped to the partition's range. If `None`, the last `count` records are read.
-    pub(crate) offset: Option<i64>,
-    pub(crate) count: usize,
+    /// The first offset, clamped to the partition's range.
+    pub(crate) offset: i64,
     /// Parts and batches that begin at or after this offset are not read.
     pub(crate) end: Option<i64>,
     /// The maximum total size of the batches. The first batch may exceed it.
@@ -98,7 +99,7 @@ pub(crate) async fn read(broker: &Context, mut query: RecordQuery) -> Result<Rec
         let (range, plan) = plan.ok_or(ReadError::NoPartition)?;
         match (broker.read_plan(&plan).await, plan.last_offset()) {
             // Compaction has removed the planned records.
-            (Ok(chunks), Some(last)) if chunks.iter().all(Bytes::is_empty) => query.offset = Some(last.0 + 1),
+            (Ok(chunks), Some(last)) if chunks.iter().all(Bytes::is_empty) => query.offset = last.0 + 1,
             (Ok(chunks), _) => return Ok(RecordRange { chunks, ..range }),
             (Err(error), _) if error.kind() == io::ErrorKind::NotFound && replans < MAX_REPLANS => {
                 replans += 1
@@ -141,14 +142,36 @@ pub(crate) async fn read_first(
     let query = RecordQuery {
         topic: topic.to_owned(),
         partition,
-        offset: Some(offsets.start),
-        count: 0,
+        offset: offsets.start,
         end: Some(offsets.end),
         max_bytes: WINDOW_BYTES,
     };
     let piece = read(broker, query).await?;
     let last = piece.chunks.iter().flat_map(split).map_while(Result::ok).last();
     Ok((last.map_or(offsets.end - 1, |batch| batch.header().last_offset().max(offsets.start)), vec![piece]))
+}
+
+/// Whether a read_committed consumer at this offset would receive a record. True if that takes long to find out.
+pub(crate) async fn has_visible(
+    broker: &Context,
+    topic: &str,
+    partition: i32,
+    mut offsets: Range<i64>,
+) -> Result<bool, ReadError> {
+    for _ in 0..MAX_HIDDEN_WINDOWS {
+        if offsets.is_empty() {
+            return Ok(false);
+        }
+        let (last, pieces) = read_first(broker, topic, partition, offsets.clone()).await?;
+        for piece in &pieces {
+            let mut batches = piece.chunks.iter().flat_map(split).map_while(Result::ok);
+            if batches.any(|batch| batch.header().record_count > 0 && piece.is_visible(batch.header())) {
+                return Ok(true);
+            }
+        }
+        offsets.start = last + 1;
+    }
+    Ok(true)
 }
 
 /// Reads about [`WINDOW_BYTES`] at the end of `offsets`. Returns the offset from which the batches are complete. The
@@ -189,8 +212,7 @@ fn plan(shard: &Shard, query: &RecordQuery) -> Option<(RecordRange, ReadPlan)> {
     let partition = shard.partitions().get(at)?;
     let start = partition.log_start();
     let high_watermark = partition.high_watermark();
-    let last = high_watermark.0 - i64::try_from(query.count).unwrap_or(i64::MAX);
-    let offset = Offset(query.offset.unwrap_or(last)).min(high_watermark).max(start);
+    let offset = Offset(query.offset).min(high_watermark).max(start);
     let mut plan = partition.read(offset, query.max_bytes, true, Isolation::Uncommitted).ok()?;
     plan.sources.retain(|source| query.end.is_none_or(|end| source.base_offset().0 < end));
     let last = plan.last_offset().unwrap_or(offset);

@@ -1,15 +1,18 @@
 //! The totals of the start page.
 
+use super::pieces::{self, View};
 use super::topics::partitions;
+use super::transactions::is_open;
 use crate::user::User;
 use ottla_broker::Context;
 use ottla_broker::host::HostError;
-use ottla_core::Shard;
+use ottla_core::catalog::Topic;
+use ottla_core::groups::GroupListing;
 use ottla_core::transactions::Transaction;
 use serde::Serialize;
 
 /// Totals over everything that a user may describe.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub(crate) struct Summary {
     pub(crate) topics: usize,
     pub(crate) partitions: usize,
@@ -25,27 +28,40 @@ pub(crate) struct Summary {
 }
 
 pub(crate) async fn summary(broker: &Context, user: User) -> Result<Summary, HostError> {
-    broker.host().read(move |shard, _| Summary::of(shard, &user)).await
+    let mut state = (Summary::default(), user);
+    state = pieces::topics(broker, state, add_topic).await?;
+    state = pieces::groups(broker, state, add_group).await?;
+    state = pieces::transactions(broker, state, add_transaction).await?;
+    broker.host().settled().await?;
+    Ok(state.0)
 }
 
-impl Summary {
-    fn of(shard: &Shard, user: &User) -> Summary {
-        let topics: Vec<_> = shard.catalog().topics().filter(|topic| user.sees_topic(&topic.name)).collect();
-        let logs: Vec<_> =
-            topics.iter().flat_map(|topic| partitions(shard, topic)).map(|(_, log)| log).collect();
-        let groups = shard.groups().list().filter(|group| user.sees_group(group.group_id));
-        let members: Vec<_> = groups.map(|group| group.members).collect();
-        let is_visible = |one: &&Transaction| user.sees_transactional_id(&one.state().transactional_id);
-        Summary {
-            topics: topics.len(),
-            partitions: logs.len(),
-            records: logs.iter().map(|one| one.high_watermark().0 - one.log_start().0).sum(),
-            bytes: logs.iter().map(|one| one.bytes()).sum(),
-            groups: members.len(),
-            members: members.iter().sum(),
-            transactional_ids: shard.transactions().iter().filter(is_visible).count(),
-            open_transactions: shard.transactions().open().filter(is_visible).count(),
-            held_partitions: logs.iter().filter(|one| one.holder().is_some()).count(),
-        }
+fn add_topic((summary, user): &mut (Summary, User), view: View<'_>, topic: &Topic) -> usize {
+    if !user.sees_topic(&topic.name) {
+        return 0;
     }
+    summary.topics += 1;
+    for (_, log) in partitions(view.shard, topic) {
+        summary.partitions += 1;
+        summary.records += log.high_watermark().0 - log.log_start().0;
+        summary.bytes += log.bytes();
+        summary.held_partitions += usize::from(log.holder().is_some());
+    }
+    topic.partitions as usize
+}
+
+fn add_group((summary, user): &mut (Summary, User), _: View<'_>, group: &GroupListing<'_>) -> usize {
+    if user.sees_group(group.group_id) {
+        summary.groups += 1;
+        summary.members += group.members;
+    }
+    group.members
+}
+
+fn add_transaction((summary, user): &mut (Summary, User), _: View<'_>, transaction: &Transaction) -> usize {
+    if user.sees_transactional_id(&transaction.state().transactional_id) {
+        summary.transactional_ids += 1;
+        summary.open_transactions += usize::from(is_open(transaction));
+    }
+    0
 }

@@ -1,6 +1,8 @@
 //! Topics, and one topic with its partitions and their producers.
 
+use super::MAX_ROWS;
 use super::blocking::{Blocker, OpenTransactions};
+use super::pieces;
 use crate::user::User;
 use ottla_broker::host::HostError;
 use ottla_broker::{Context, Resource};
@@ -35,7 +37,9 @@ pub(crate) struct TopicDetail {
     /// The settings of this topic.
     pub(crate) configs: BTreeMap<String, String>,
     pub(crate) partitions: Vec<PartitionRow>,
+    /// At most [`MAX_ROWS`].
     pub(crate) producers: Vec<ProducerRow>,
+    pub(crate) producers_left_out: usize,
 }
 
 /// A partition of a topic.
@@ -69,15 +73,20 @@ pub(crate) struct ProducerRow {
 
 /// The topics whose name contains `filter` or whose id is `filter`, by name.
 pub(crate) async fn list(broker: &Context, filter: String) -> Result<Vec<TopicRow>, HostError> {
-    let id = filter.parse().ok();
-    let rows = broker.host().read(move |shard, _| {
-        let topics = shard
-            .catalog()
-            .topics_by_name()
-            .filter(|topic| topic.name.contains(&filter) || id == Some(Uuid(topic.id.0)));
-        topics.map(|topic| TopicRow::of(shard, topic)).collect()
-    });
-    rows.await
+    let rows = pieces::topics(
+        broker,
+        (filter.parse().ok(), filter, Vec::new()),
+        |(id, filter, rows), view, topic| {
+            if !topic.name.contains(&*filter) && *id != Some(Uuid(topic.id.0)) {
+                return 0;
+            }
+            rows.push(TopicRow::of(view.shard, topic));
+            topic.partitions as usize
+        },
+    );
+    let (.., rows) = rows.await?;
+    broker.host().settled().await?;
+    Ok(rows)
 }
 
 /// One topic; none if no topic has the name.
@@ -103,10 +112,13 @@ pub(super) fn newest_ms(partition: &Partition) -> Option<i64> {
     Some(partition.find_latest_time(Isolation::Uncommitted)?.max_timestamp().0).filter(|millis| *millis >= 0)
 }
 
-/// The id and the name of every topic. Like [`super::lag::of_groups`], it does not wait for the log.
+/// The id and the name of every topic. It does not wait for the log.
 pub(crate) async fn names(broker: &Context) -> Result<Vec<(TopicId, String)>, HostError> {
-    let all = |shard: &Shard| shard.catalog().topics().map(|topic| (topic.id, topic.name.clone())).collect();
-    broker.host().peek(move |shard, _, _| all(shard)).await
+    let all = pieces::topics(broker, Vec::new(), |names, _, topic| {
+        names.push((topic.id, topic.name.clone()));
+        0
+    });
+    all.await
 }
 
 impl TopicRow {
@@ -146,6 +158,7 @@ impl TopicDetail {
         }
         if !user.may(Operation::Read, Resource::Topic(name)) {
             self.producers.clear();
+            self.producers_left_out = 0;
         }
         self.partitions.iter_mut().flat_map(|one| &mut one.held).for_each(|held| held.restrict_to(user));
     }
@@ -163,10 +176,12 @@ impl TopicDetail {
                 transaction_start: state.transaction_start.map(|offset| offset.0),
             })
         });
+        let producer_count: usize = partitions(shard, topic).map(|(_, one)| one.producer_count()).sum();
         Some(TopicDetail {
             id: Uuid(topic.id.0).to_string(),
             configs: topic.configs.clone(),
-            producers: producers.collect(),
+            producers: producers.take(MAX_ROWS).collect(),
+            producers_left_out: producer_count.saturating_sub(MAX_ROWS),
             partitions: partitions(shard, topic)
                 .map(|(number, one)| PartitionRow::of(number, one, &open))
                 .collect(),

@@ -1,8 +1,11 @@
 //! Transactions, one transaction, and the partitions that transactions hold back.
 
+use super::MAX_ROWS;
 use super::blocking::{Blocker, OpenTransactions};
-use super::topics::name_of;
+use super::pieces::{self, View};
+use super::topics::{name_of, partitions};
 use crate::format::span;
+use crate::user::User;
 use ottla_broker::Context;
 use ottla_broker::host::HostError;
 use ottla_core::Shard;
@@ -82,17 +85,77 @@ pub(crate) struct StagedOffset {
     pub(crate) metadata: String,
 }
 
-/// Returns the transactional ids that contain `filter`, and all partitions that transactions hold back. Open
-/// transactions come first, in the order in which they time out.
+/// Which transactional ids to list.
+pub(crate) struct TransactionQuery {
+    pub(crate) user: User,
+    pub(crate) id_part: String,
+    /// Only the transactions that have been open for this long.
+    pub(crate) min_age_ms: Option<i64>,
+}
+
+/// The rows of a list. Few ids are open at one time, but the idle ones can be too many to copy.
+#[derive(Default)]
+struct Listing {
+    /// With the time at which each times out.
+    open: Vec<(i64, TransactionRow)>,
+    idle: Vec<TransactionRow>,
+    count: usize,
+}
+
+/// The first [`MAX_ROWS`] transactional ids, and the number of the others. Open transactions come first, in the order
+/// in which they time out.
 pub(crate) async fn list(
     broker: &Context,
-    filter: String,
-) -> Result<(Vec<TransactionRow>, Vec<BlockedPartition>), HostError> {
-    let read = broker.host().read(move |shard, now| {
-        let all = shard.transactions();
-        let idle = all.iter().filter(|one| !is_open(one));
-        let matching = all.open().chain(idle).filter(|one| one.state().transactional_id.contains(&filter));
-        (matching.map(|one| TransactionRow::of(shard, one, now)).collect(), blocked_partitions(shard, now))
+    query: TransactionQuery,
+) -> Result<(Vec<TransactionRow>, usize), HostError> {
+    let read = pieces::transactions(
+        broker,
+        (query, Listing::default()),
+        |(query, listing), View { shard, now }, one| {
+            let state = one.state();
+            let id = &state.transactional_id;
+            let age_ms = is_open(one).then(|| now.since(state.started).0);
+            if age_ms < query.min_age_ms
+                || !id.contains(&query.id_part)
+                || !query.user.sees_transactional_id(id)
+            {
+                return 0;
+            }
+            listing.count += 1;
+            if is_open(one) {
+                listing.open.push((
+                    state.started.0.saturating_add(state.timeout.0),
+                    TransactionRow::of(shard, one, now),
+                ));
+            } else if listing.idle.len() < MAX_ROWS {
+                listing.idle.push(TransactionRow::of(shard, one, now));
+            }
+            0
+        },
+    );
+    let (_, Listing { mut open, idle, count }) = read.await?;
+    broker.host().settled().await?;
+    open.sort_by_key(|(deadline, _)| *deadline);
+    let rows = Vec::from_iter(open.into_iter().map(|(_, row)| row).chain(idle).take(MAX_ROWS));
+    let left_out = count - rows.len();
+    Ok((rows, left_out))
+}
+
+/// All partitions that transactions hold back.
+pub(crate) async fn blocked_partitions(broker: &Context) -> Result<Vec<BlockedPartition>, HostError> {
+    let read = pieces::topics(broker, Vec::new(), |rows, View { shard, now }, topic| {
+        let mut open = None;
+        for (partition, log) in partitions(shard, topic).filter(|(_, log)| log.holder().is_some()) {
+            let held = open.get_or_insert_with(|| OpenTransactions::new(shard, now)).blocker(log);
+            rows.extend(held.map(|held| BlockedPartition {
+                topic: topic.name.clone(),
+                partition,
+                last_stable_offset: log.last_stable().0,
+                high_watermark: log.high_watermark().0,
+                held,
+            }));
+        }
+        topic.partitions as usize + open.map_or(0, |_| shard.transactions().open_count())
     });
     read.await
 }
@@ -105,22 +168,8 @@ pub(crate) async fn find(broker: &Context, id: String) -> Result<Option<Transact
     read.await
 }
 
-fn is_open(transaction: &Transaction) -> bool {
+pub(super) fn is_open(transaction: &Transaction) -> bool {
     transaction.state().status == TransactionStatus::Ongoing
-}
-
-fn blocked_partitions(shard: &Shard, now: Millis) -> Vec<BlockedPartition> {
-    let open = OpenTransactions::new(shard, now);
-    let rows = shard.partitions().iter().filter_map(|(at, partition)| {
-        Some(BlockedPartition {
-            held: open.blocker(partition)?,
-            topic: name_of(shard, at)?,
-            partition: at.partition,
-            last_stable_offset: partition.last_stable().0,
-            high_watermark: partition.high_watermark().0,
-        })
-    });
-    rows.collect()
 }
 
 /// Kafka's name of a state.

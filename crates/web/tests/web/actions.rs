@@ -24,7 +24,12 @@ pub(crate) async fn review(world: &World, action: &str, input: &[(&str, &str)]) 
 
 pub(crate) async fn confirm(world: &World, confirmation: &Answer) -> StatusCode {
     assert_eq!(confirmation.status, StatusCode::OK, "{}", confirmation.text);
-    post(world, "/actions/apply", &fields(&confirmation.text), &[]).await.status
+    send(world, confirmation).await.status
+}
+
+/// Sends the form of a confirmation page.
+pub(crate) async fn send(world: &World, confirmation: &Answer) -> Answer {
+    post(world, &confirmation.address, &fields(&confirmation.text), &[]).await
 }
 
 pub(crate) async fn act(world: &World, action: &str, input: &[(&str, &str)]) {
@@ -49,9 +54,9 @@ async fn a_topic_is_created_only_by_the_confirmation_from_this_site() {
     )
     .await;
     let form = fields(&page.text);
-    assert_eq!(post(&world, "/actions/apply", &form[1..], &[]).await.status, StatusCode::FORBIDDEN);
+    assert_eq!(post(&world, &page.address, &form[1..], &[]).await.status, StatusCode::FORBIDDEN);
     let foreign = [("sec-fetch-site", "cross-site")];
-    assert_eq!(post(&world, "/actions/apply", &form, &foreign).await.status, StatusCode::FORBIDDEN);
+    assert_eq!(post(&world, &page.address, &form, &foreign).await.status, StatusCode::FORBIDDEN);
     assert_eq!(world.get("/topics/t").await.status, StatusCode::NOT_FOUND);
     assert_eq!(confirm(&world, &page).await, StatusCode::SEE_OTHER);
     let topic = world.json("/topics/t").await;
@@ -74,7 +79,7 @@ async fn bad_input_is_named() {
         ("publish?topic=t", ("headers", "trace"), "is not in the form name=value"),
         ("delete-records?topic=t", ("offset", "9"), "beyond the end offset of partition 0"),
         ("reset-offsets?group=typo", ("to", "latest"), "There is no group"),
-        ("apply", ("change", "{}"), "not contain a valid change"),
+        ("create-topic", ("confirmation", "{}"), "no field signature"),
     ] {
         let answer = review(&world, action, &[field, ("key", ""), ("value", "")]).await;
         assert!(answer.status.is_client_error() && answer.text.contains(why), "{action}: {}", answer.text);
@@ -98,6 +103,8 @@ async fn deletions_spare_what_the_confirmation_did_not_show() {
     world.append(0, 0..3, "old").await;
     let records = review(&world, "delete-records?topic=letters", &[]).await;
     let topic = world.get("/actions/delete-topic?topic=letters").await;
+    let other_tabs =
+        [review(&world, "delete-records?topic=letters", &[]).await, world.get(&topic.address).await];
     world.append(0, 3..4, "new").await;
     assert_eq!(confirm(&world, &records).await, StatusCode::SEE_OTHER);
     assert_eq!(column(&world.json("/topics/letters/messages").await["records"], "offset"), json!([3]));
@@ -106,7 +113,13 @@ async fn deletions_spare_what_the_confirmation_did_not_show() {
     for _ in 0..3 {
         act(&world, "publish?topic=letters", &[("key", ""), ("value", "v")]).await;
     }
-    assert_eq!([confirm(&world, &records).await, confirm(&world, &topic).await], [StatusCode::CONFLICT; 2]);
+    for (repeat, stale) in [records, topic].iter().zip(&other_tabs) {
+        assert_eq!(
+            [confirm(&world, repeat).await, confirm(&world, stale).await],
+            [StatusCode::SEE_OTHER, StatusCode::CONFLICT]
+        );
+    }
+    assert_eq!(world.json("/topics/letters/messages").await["found"], 3);
 }
 
 #[tokio::test]
@@ -157,13 +170,12 @@ async fn the_switch_and_a_missing_login_refuse_every_change_even_with_the_token(
         ("allow.everyone.if.no.acl.found", "true"),
         ("ottla.http.anonymous.read", "true"),
     ];
-    let change = r#"{"create_topic": {"topic": "t", "configs": []}}"#;
     for (world, why) in [
         (World::with(&[], true).await, "--http-read-only"),
         (World::with(&authorizer, false).await, "authorizer"),
     ] {
-        for path in ["/actions/apply", "/actions/create-topic", "/transaction/abort", "/frames"] {
-            let answer = submit(&world, path, &[("change", change), ("do", "start")]).await;
+        for path in ["/actions/create-topic", "/transaction/abort", "/frames"] {
+            let answer = submit(&world, path, &[("name", "t"), ("do", "start")]).await;
             assert!(answer.status == StatusCode::FORBIDDEN && answer.text.contains(why), "{path}");
         }
         assert_eq!(world.get("/topics/t").await.status, StatusCode::NOT_FOUND);
@@ -181,8 +193,4 @@ async fn the_switch_and_a_missing_login_refuse_every_change_even_with_the_token(
             assert!(!page.contains("/actions/") && !page.contains("method=\"post\""), "{path}");
         }
     }
-    assert_eq!(
-        review(&World::new().await, "apply", &[("change", change)]).await.status,
-        StatusCode::SEE_OTHER
-    );
 }

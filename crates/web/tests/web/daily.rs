@@ -125,12 +125,9 @@ async fn an_export_has_every_committed_match_whole() {
 
     let csv = world.get("/topics/letters/export?format=csv&key=%3D1").await.text;
     assert!(csv.ends_with(",\"'=1+1\",\"a,\"\"b\"\"\nc\",\"[]\"\r\n"), "{csv}");
-    for wrong in [
-        "export?format=xlsx",
-        "export?where=number",
-        "messages?where=number%3D~1",
-        "messages?from=1769860800",
-    ] {
+    for wrong in
+        ["export?format=xml", "export?where=number", "messages?where=number%3D~1", "messages?from=1769860800"]
+    {
         assert_eq!(
             world.get(&format!("/topics/letters/{wrong}")).await.status,
             StatusCode::BAD_REQUEST,
@@ -211,8 +208,9 @@ async fn a_redrive_takes_all_matches_and_notices_a_repeat() {
     assert!(
         page.text.contains("already sent 11 selected") && page.text.contains("109 messages will be sent")
     );
+    let other_tab = review(&world, all, &[("to", "")]).await;
     assert_eq!(confirm(&world, &page).await, StatusCode::SEE_OTHER);
-    assert_eq!(confirm(&world, &page).await, StatusCode::CONFLICT);
+    assert_eq!(confirm(&world, &other_tab).await, StatusCode::CONFLICT);
     assert_eq!(review(&world, all, &[("to", "")]).await.status, StatusCode::CONFLICT);
     assert_eq!(stored(&world, "orders").await.len(), 120);
     act(&world, all, &[("to", ""), ("again", "on")]).await;

@@ -50,7 +50,7 @@ async fn a_browser_gets_no_metrics_under_the_name_of_another_site() {
 #[tokio::test]
 async fn only_reading_is_allowed_but_for_aborts() {
     let world = World::new().await;
-    for path in ["/", "/topics", "/api/v1/topics", "/metrics", "/transaction", "/api/v1/transaction/abort"] {
+    for path in ["/", "/topics", "/api/v1/topics", "/metrics", "/transaction"] {
         for method in [Method::POST, Method::PUT, Method::DELETE, Method::PATCH, Method::OPTIONS] {
             let answer = world.send(request(method.clone(), path).body(Body::empty()).unwrap()).await;
             assert_eq!(answer.status, StatusCode::METHOD_NOT_ALLOWED, "{method} {path}");

@@ -152,11 +152,10 @@ async fn only_the_own_form_of_the_user_ends_a_session_or_changes_anything() {
     with_other_token.token = Visitor::logged_in(&world, "eve").await.token;
     let other_site = admin.clone().with("origin", "http://other.example");
     let other_port = admin.clone().with("sec-fetch-site", "same-site");
-    let change = [("change", r#"{"create_topic": {"topic": "t", "configs": []}}"#)];
+    let page = admin.post("/actions/create-topic", &[("name", "t")]).await;
     for forged in [&with_other_token, &other_site, &other_port] {
-        for path in ["/logout", "/actions/apply"] {
-            assert_eq!(forged.post(path, &change).await.status, StatusCode::FORBIDDEN, "{path}");
-        }
+        assert_eq!(forged.post("/logout", &[]).await.status, StatusCode::FORBIDDEN);
+        assert_eq!(forged.confirm(&page, &[]).await.status, StatusCode::FORBIDDEN);
     }
     assert_eq!(other_site.post("/login", &ALICE).await.status, StatusCode::FORBIDDEN);
     assert_eq!(admin.status("/topics/t").await, 404);
@@ -235,12 +234,49 @@ async fn the_name_of_an_existing_user_is_not_added_and_the_own_user_is_not_delet
     assert_eq!(carol.status("/actions/delete-user?user=carol").await, 409);
 
     // Confirmations that were shown before the user was added or deleted.
-    for (name, is_new, expected) in [("carol", true, 409), ("deleted", false, 404)] {
-        let credentials = serde_json::json!([{ "mechanism": "SCRAM-SHA-512", "iterations": 4096 }]);
-        let change = serde_json::json!({ "user": name, "credentials": credentials, "is_new": is_new });
-        let change = serde_json::json!({ "admin": { "user": { "set_password": change } } }).to_string();
-        let form = [("change", &*change), ("password", "other"), ("repeated", "other")];
-        assert_eq!(carol.post("/actions/apply", &form).await.status, expected, "{name}");
+    let addition = carol.post("/actions/add-user", &[("name", "dave"), ("mechanism", "SCRAM-SHA-512")]).await;
+    assert!(addition.text.contains("No listener of this node offers SCRAM-SHA-512"));
+    set_password(&world, "dave", "secret").await;
+    let password = carol.get("/actions/change-password?user=dave").await;
+    assert!(!password.text.contains("No listener"));
+    let twice = [("password", "other"), ("repeated", "other")];
+    assert_eq!(carol.confirm(&addition, &twice).await.status, 409);
+    assert_eq!(carol.confirm(&carol.get("/actions/delete-user?user=dave").await, &[]).await.status, 303);
+    assert_eq!(carol.confirm(&password, &twice).await.status, 404);
+    assert_eq!(carol.json("/users?q=dave").await["users"], serde_json::json!([]));
+}
+
+#[tokio::test]
+async fn a_confirmation_is_valid_only_for_its_user_and_its_session() {
+    let world = secured(&[]).await;
+    world.create("letters", 1).await;
+    add_acls(&world, [acl(Operation::Delete, ResourceType::Topic, "letters")]).await;
+    let admin = Visitor::logged_in(&world, "admin").await;
+    let page = admin.get("/actions/delete-topic?topic=letters").await;
+    assert_eq!(Visitor::logged_in(&world, "alice").await.confirm(&page, &[]).await.status, 403);
+
+    admin.post("/logout", &[]).await;
+    let login = admin.confirm(&page, &[]).await.headers[header::LOCATION].to_str().unwrap().to_owned();
+    assert_eq!(login, "/login?next=%2Factions%2Fdelete-topic%3Ftopic%3Dletters%26unsent");
+    assert!(admin.get(&login).await.text.contains("nothing was changed"));
+    let admin = Visitor::logged_in(&world, "admin").await;
+    let again = admin.get("/actions/delete-topic?topic=letters&unsent").await;
+    assert!(again.text.contains("nothing was changed"));
+    assert_eq!(admin.status("/topics/letters").await, 200);
+    assert_eq!(admin.confirm(&again, &[]).await.status, 303);
+}
+
+#[tokio::test]
+async fn the_acls_of_a_principal_are_not_those_of_a_longer_name() {
+    let world = secured(&[]).await;
+    let own = acl(Operation::Read, ResourceType::Topic, "letters");
+    add_acls(&world, [AclCreation { principal: "User:alice2".into(), ..own.clone() }, own]).await;
+    let admin = Visitor::logged_in(&world, "admin").await;
+    for (principal, count) in [("User%3Aalice", 1), ("alice", 2), ("User%3A", 2)] {
+        assert_eq!(
+            admin.json(&format!("/acls?principal={principal}")).await["acls"].as_array().unwrap().len(),
+            count
+        );
     }
 }
 
@@ -250,10 +286,11 @@ async fn the_host_of_an_acl_is_compared_with_the_address_of_the_browser() {
     world.create("letters", 1).await;
     let write = acl(Operation::Write, ResourceType::Topic, "letters");
     add_acls(&world, [AclCreation { host: "192.0.2.7".into(), ..write }]).await;
-    let change = r#"{"publish": {"topic": "letters", "partition": 0, "headers": []}}"#;
     let alice = Visitor::logged_in(&world, "alice").await;
+    let page =
+        alice.clone().at(REMOTE).post("/actions/publish?topic=letters", &[("key", ""), ("value", "")]).await;
     for (alice, expected) in [(alice.clone(), [403, 403]), (alice.at(REMOTE), [200, 303])] {
-        let published = alice.post("/actions/apply", &[("change", change)]).await.status.as_u16();
+        let published = alice.confirm(&page, &[]).await.status.as_u16();
         assert_eq!([alice.status("/topics/letters").await, published], expected);
     }
 }
@@ -262,13 +299,13 @@ async fn the_host_of_an_acl_is_compared_with_the_address_of_the_browser() {
 async fn one_setting_restores_reading_without_a_login() {
     let world = secured(&[("ottla.http.anonymous.read", "true"), ("super.users", "User:admin")]).await;
     world.context.create_topic("letters", 1, &[]).await.unwrap();
-    let change = r#"{"publish": {"topic": "letters", "partition": 0, "value": "dear", "headers": []}}"#;
     let admin = Visitor::logged_in(&world, "admin").await;
-    assert_eq!(admin.post("/actions/apply", &[("change", change)]).await.status, StatusCode::SEE_OTHER);
+    let page = admin.post("/actions/publish?topic=letters", &[("key", ""), ("value", "dear")]).await;
+    assert_eq!(admin.confirm(&page, &[]).await.status, StatusCode::SEE_OTHER);
     let mut reader = Visitor::new(&world);
     assert_eq!(reader.get("/topics/letters/0/0/value").await.text, "dear");
     reader.token = reader.json("/frames").await["token"].as_str().unwrap().to_owned();
-    let refused = reader.post("/actions/apply", &[("change", change)]).await;
+    let refused = reader.confirm(&page, &[]).await;
     assert!(refused.status == StatusCode::FORBIDDEN && refused.text.contains("not logged in"));
     assert_eq!(reader.with_basic("alice", "wrong").status("/topics").await, 401);
 }

@@ -43,7 +43,7 @@ async fn pages_hold_every_match_once_and_newest_first() {
     assert_eq!(times(&world, "count=333").await, expected(|_| true));
     assert_eq!(times(&world, "key=77&count=4").await, expected(|time| time.to_string().contains("77")));
     assert_eq!(times(&world, "partition=1&count=250").await, expected(|time| time % 3 == 1));
-    assert_eq!(times(&world, "from=998&until=1970-01-01+00:00:01").await, [1000, 999, 998]);
+    assert_eq!(times(&world, "from=@998&until=1970-01-01+00:00:01").await, [1000, 999, 998]);
     act(&world, "delete-records?topic=letters", &[("offset", "599")]).await;
     assert_eq!(times(&world, "").await, [1799, 1798, 1797]);
     assert_eq!(world.get("/topics/letters/1/598/value").await.status, StatusCode::NOT_FOUND);
@@ -73,7 +73,7 @@ async fn a_large_binary_value_is_searched_and_downloaded_whole() {
         Record { value: Some(value.clone().into()), headers, timestamp: Some(5), ..Default::default() };
     let json = record("k", &json!({HOSTILE: [HOSTILE]}).to_string());
     world.producer(None).await.send("letters", Some(0), vec![json, large]).await.unwrap();
-    for query in ["value=needle", "header=trace=ab", "until=5"] {
+    for query in ["value=needle", "header=trace=ab", "until=@5"] {
         assert_eq!(times(&world, query).await, [5], "{query}");
     }
     assert!(times(&world, "value=needle&header=other").await.is_empty());
@@ -106,7 +106,7 @@ async fn a_search_crosses_the_gaps_of_compaction_in_runs() {
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     }
     assert_eq!(times(&world, "count=200").await, (0..900).rev().collect::<Vec<_>>());
-    assert_eq!(times(&world, "from=299&until=300").await, [300, 299]);
+    assert_eq!(times(&world, "from=@299&until=@300").await, [300, 299]);
     assert_eq!(world.get("/topics/letters/0/975/key").await.text, "k375");
 }
 

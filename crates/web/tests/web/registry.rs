@@ -66,7 +66,7 @@ impl Api {
         let (parts, body) = self.router.clone().oneshot(request).await.unwrap().into_parts();
         let bytes = to_bytes(body, 64 << 20).await.unwrap();
         let text = String::from_utf8(bytes.to_vec()).unwrap();
-        Answer { status: parts.status, headers: parts.headers, text, bytes }
+        Answer { address: String::new(), status: parts.status, headers: parts.headers, text, bytes }
     }
 
     async fn send(&self, line: &str, body: &Value) -> Answer {

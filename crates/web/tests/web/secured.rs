@@ -98,7 +98,7 @@ impl<'a> Visitor<'a> {
         assert_eq!(answer.status, StatusCode::SEE_OTHER, "{}", answer.text);
         let cookie = answer.headers[header::SET_COOKIE].to_str().unwrap().split(';').next().unwrap();
         let mut visitor = self.with("cookie", &format!("other=1; {cookie}"));
-        visitor.token = fields(&visitor.get("/decode").await.text).remove(0).1;
+        visitor.token = fields(visitor.get("/decode").await.text.split("<main").next().unwrap()).remove(0).1;
         visitor
     }
 
@@ -122,6 +122,14 @@ impl<'a> Visitor<'a> {
 
     pub(crate) async fn post(&self, path: &str, form: &[(&str, &str)]) -> Answer {
         self.send(Method::POST, path, form).await
+    }
+
+    /// Sends the hidden fields of a confirmation page with this visitor's token.
+    pub(crate) async fn confirm(&self, page: &Answer, more: &[(&str, &str)]) -> Answer {
+        assert_eq!(page.status, StatusCode::OK, "{}", page.text);
+        let hidden = fields(&page.text);
+        let hidden = hidden.iter().skip(1).map(|(name, value)| (name.as_str(), value.as_str()));
+        self.post(&page.address, &Vec::from_iter(hidden.chain(more.iter().copied()))).await
     }
 
     pub(crate) async fn status(&self, path: &str) -> u16 {

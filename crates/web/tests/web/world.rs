@@ -37,6 +37,8 @@ pub(crate) struct World {
 
 /// An answer, read.
 pub(crate) struct Answer {
+    /// The path and the query of its request, to which the forms of a page are sent.
+    pub(crate) address: String,
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     pub(crate) text: String,
@@ -97,10 +99,12 @@ impl World {
     }
 
     pub(crate) async fn send(&self, request: Request<Body>) -> Answer {
+        let address = request.uri().to_string();
         let response = self.router.clone().oneshot(request).await.unwrap();
         let (parts, body) = response.into_parts();
-        let body = to_bytes(body, 16 << 20).await.unwrap();
+        let body = to_bytes(body, 64 << 20).await.unwrap();
         Answer {
+            address,
             status: parts.status,
             headers: parts.headers,
             text: String::from_utf8_lossy(&body).into_owned(),

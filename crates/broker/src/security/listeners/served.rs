@@ -47,6 +47,12 @@ impl ServedListener {
         verifier.map_or(Ok(()), |verifier| verifier.check_ready())
     }
 
+    /// Whether clients can log in here with the SASL mechanism of this name.
+    pub fn offers_mechanism(&self, name: &str) -> bool {
+        let mut logins = self.listener.login.iter();
+        logins.any(|login| login.mechanisms.keys().any(|mechanism| mechanism.name() == name))
+    }
+
     /// Whether this user has a password for PLAIN here.
     pub fn has_plain_user(&self, name: &str) -> bool {
         self.listener.login.as_ref().is_some_and(|login| login.plain_users.current().contains(name))

@@ -70,13 +70,14 @@ impl GroupConfig {
 async fn print_all_groups(client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
     let resource_types = [ConfigResourceType::Group as i8].into();
     let request = ListConfigResourcesRequest { resource_types, ..Default::default() };
-    let mut answer = client.call(Node::Any, request).await?;
+    let answer = client.call(Node::Any, request).await?;
     refused(answer.error_code, "ListConfigResources", || "all groups".to_owned(), None)?;
-    answer.config_resources.sort_by(|a, b| a.resource_name.cmp(&b.resource_name));
     let mut objects = Vec::new();
-    for group in answer.config_resources.iter().map(|resource| &*resource.resource_name) {
-        let settings = match Resource::Group(group).describe(client).await {
-            Err(failure) if failure.code() == Some(ErrorCode::GROUP_AUTHORIZATION_FAILED) => continue,
+    let groups = answer.config_resources.iter().map(|resource| Resource::Group(&resource.resource_name));
+    for (resource, settings) in configs::describe_all(client, groups).await {
+        let Resource::Group(group) = resource else { continue };
+        let settings = match settings {
+            Err(error) if error.is(ErrorCode::GROUP_AUTHORIZATION_FAILED) => continue,
             settings => settings?,
         };
         let own = settings.iter().filter(|setting| setting.source == OWN);

@@ -136,7 +136,7 @@ async fn last_record(
     let mut end = at.end;
     while last.is_none() && end > at.earliest {
         let start = (end - (at.end - end) - 100).max(at.earliest);
-        reader.seek(partition, start..end);
+        reader.add(partition.clone(), start..end);
         while let Some(mut records) = reader.next().await? {
             last = records.pop();
         }

@@ -3,11 +3,12 @@
 use super::requests::{DescribeProducers, DescribeTransactions};
 use super::{DescribedTransaction, list};
 use crate::arguments::lookup;
-use crate::arguments::position::{now_ms, parse_duration_ms};
+use crate::arguments::position::now_ms;
 use crate::failure::Failure;
 use crate::output::advice::{last_argument, with_connection};
 use crate::output::out::Out;
 use clap::Args;
+use ottla_admin::units::parse_duration_ms;
 use ottla_client::{Client, Isolation, Start, Topic, TopicPartition, all_ok};
 use ottla_text::shell_word;
 use ottla_wire::messages::describe_producers_response::ProducerState;

@@ -137,10 +137,10 @@ impl Positions {
             .buffer_unordered(GROUPS_AT_ONCE)
             .try_collect::<()>()
             .await?;
-        for (id, starts) in &self.shared {
-            share_offsets::reset(client, id, &Vec::from_iter(starts.iter().map(translated))).await?;
-        }
-        Ok(())
+        let resets = stream::iter(&self.shared).map(async |(id, starts)| {
+            share_offsets::reset(client, id, &Vec::from_iter(starts.iter().map(translated))).await
+        });
+        resets.buffer_unordered(GROUPS_AT_ONCE).try_collect().await
     }
 }
 

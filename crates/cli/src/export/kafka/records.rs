@@ -161,7 +161,8 @@ async fn send(
         by_topic.entry(&record.topic).or_default().entry(record.partition).or_default().push(record);
     }
     let mut entries = Vec::new();
-    let mut sends = Vec::new();
+    let mut all_copies = BTreeMap::new();
+    let mut all_expected = Vec::new();
     for (topic, partitions) in by_topic {
         let mut copies = Vec::new();
         let mut expected = Vec::new();
@@ -174,13 +175,18 @@ async fn send(
             copies.extend(records.into_iter().map(|record| (Some(partition), copy_of(record))));
             entries.push(Entry::Records { topic: topic.to_owned(), partition, stretch });
         }
-        sends.push((topic, copies, expected));
+        all_copies.insert(topic.to_owned(), copies);
+        all_expected.push((topic, expected));
     }
     journal.append(entries).await.map_err(|failure| failure.within("the destination"))?;
-    for (topic, copies, expected) in sends {
-        let placed = producer.send_each(topic, copies).await.map_err(|error| explain(error.into()))?;
+    let placed = producer.send_all(all_copies).await.map_err(|error| explain(error.into()))?;
+    for (topic, expected) in all_expected {
         // A broker need not report the offsets of a batch that it recognizes as a retry.
-        if placed.iter().zip(expected).any(|(placed, offset)| placed.offset >= 0 && placed.offset != offset) {
+        if placed[topic]
+            .iter()
+            .zip(expected)
+            .any(|(placed, offset)| placed.offset >= 0 && placed.offset != offset)
+        {
             return Err(unusable_copy(topic, FOREIGN_WRITES));
         }
     }

@@ -5,7 +5,7 @@ use crate::arguments::deleted_topics;
 use crate::arguments::position::time_text;
 use crate::failure::Failure;
 use crate::output::out::{Out, counted};
-use ottla_client::{Client, Isolation};
+use ottla_client::Client;
 use ottla_types::Millis;
 use serde_json::{Value, json};
 
@@ -57,12 +57,21 @@ impl Report {
         let mut others = OtherTopics::default();
         let mut topics = client.topics().await?;
         topics.retain(|topic| topic.name != OFFSETS_TOPIC && !named.contains(&topic.name));
-        for topic in topics {
-            match search.matches(&topic, Isolation::ReadUncommitted).await {
-                Ok(matches) if matches.newest.is_some() => others.matching.push(matches),
-                Ok(_) => {}
-                Err(failure) if failure.is_outage() => return Err(failure),
-                Err(failure) => others.unsearched.push((topic.name, failure.what().to_owned())),
+        // Topics that cannot be searched are singled out by halving.
+        let mut pending = vec![&topics[..]];
+        while let Some(topics) = pending.pop() {
+            match (search.matches(topics).await, topics) {
+                (Ok(all), _) => {
+                    others.matching.extend(all.into_iter().filter(|matches| matches.newest.is_some()))
+                }
+                (Err(failure), [topic]) if !failure.is_outage() => {
+                    others.unsearched.push((topic.name.clone(), failure.what().to_owned()));
+                }
+                (Err(failure), [_, _, ..]) if !failure.is_outage() => {
+                    let (first, second) = topics.split_at(topics.len() / 2);
+                    pending.extend([second, first]);
+                }
+                (Err(failure), _) => return Err(failure),
             }
         }
         let deleted = match deleted_topics::candidates(client).await {

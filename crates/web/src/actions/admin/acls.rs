@@ -1,6 +1,7 @@
 //! Adds and deletes ACLs.
 
-use crate::actions::field::{ChangeTable, Control, Field};
+use crate::actions::field::{Control, Field};
+use crate::actions::proposal::ChangeTable;
 use crate::admin::{self, AclRow};
 use crate::error::HttpError;
 use crate::guard::Form;
@@ -161,7 +162,6 @@ impl AclChange {
 
     pub(super) async fn apply(&self, user: &LocalUser) -> Result<(), HttpError> {
         match self {
-            AclChange::Add(rows) if rows.is_empty() => Err(HttpError::bad_request("the change has no ACL")),
             AclChange::Add(rows) => {
                 let request = acls::create(&rows.iter().map(parse).collect::<Result<_, _>>()?);
                 let sent = send(user, request, 3, |response| {

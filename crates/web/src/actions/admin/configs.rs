@@ -1,7 +1,8 @@
 //! Changes one key of a group, or the level of one logger.
 
-use crate::actions::field::{ChangeTable, Control, Field};
-use crate::actions::input::unless_ticked;
+use crate::actions::field::{Control, Field};
+use crate::actions::input::{setting_text, unless_ticked};
+use crate::actions::proposal::ChangeTable;
 use crate::admin::{self, SettingRow};
 use crate::error::HttpError;
 use crate::format::{sentence, url_encode};
@@ -9,6 +10,7 @@ use crate::guard::Form;
 use crate::kafka::send;
 use crate::request::PageRequest;
 use ottla_admin::configs::{self, ConfigResourceType, ROOT_LOGGER};
+use ottla_admin::units::without_unit;
 use ottla_broker::LocalUser;
 use serde::{Deserialize, Serialize};
 
@@ -66,9 +68,12 @@ pub(super) async fn propose_group_key(
     form: &Form,
 ) -> Result<(ConfigChange, ChangeTable), HttpError> {
     let key = find_group_key(request).await?;
-    let value = (request.app.without_unit)(&key.name, form.text("value")?.trim());
+    let value = without_unit(&key.name, form.text("value")?.trim());
     let value = unless_ticked(form, "inherit", value, &key.value)?;
-    let row = [key.name.clone(), key.value, value.as_deref().unwrap_or("the broker's value").to_owned()];
+    let new = value
+        .as_ref()
+        .map_or_else(|| "the broker's value".to_owned(), |value| setting_text(&key.name, value));
+    let row = [key.name.clone(), setting_text(&key.name, &key.value), new];
     let change = ConfigChange::Group { group: request.text("group"), key: key.name, value };
     Ok((change, ChangeTable::new(["Key", "Current value", "New value"], [row])))
 }

@@ -1,7 +1,8 @@
 //! Sets and deletes quotas. The address of an existing quota names its entity and key: `?user=alice&quota=…`, with an
 //! empty name for a default.
 
-use crate::actions::field::{ChangeTable, Control, Field};
+use crate::actions::field::{Control, Field};
+use crate::actions::proposal::ChangeTable;
 use crate::admin::{self, limit_text};
 use crate::error::HttpError;
 use crate::guard::Form;
@@ -111,7 +112,7 @@ pub(super) async fn propose_limit(
         Some(addressed) => addressed,
         None => (entity_of(form)?, form.text("quota")?.to_owned()),
     };
-    let limit = quotas::parse_limit(&quota, form.text("limit")?, request.app.without_unit);
+    let limit = quotas::parse_limit(&quota, form.text("limit")?);
     let limit = Some(limit.map_err(HttpError::bad_request)?);
     let now = limit_now(request, &entity, &quota).await?;
     Ok(QuotaChange { entity, quota, limit }.with_table(now))

@@ -1,18 +1,17 @@
 //! Adds and deletes SCRAM users, and changes their passwords.
 
-use crate::actions::field::{ChangeTable, Control, Field};
+use crate::actions::field::{Control, Field};
+use crate::actions::proposal::ChangeTable;
 use crate::admin::{self, CredentialRow, UserRow};
 use crate::error::HttpError;
 use crate::guard::Form;
 use crate::kafka::send;
 use crate::request::PageRequest;
-use crate::user::Right;
 use axum::http::StatusCode;
 use ottla_admin::users::{
     self, DEFAULT_ITERATIONS, ITERATIONS, MECHANISMS, Mechanism, SALT_RANDOM_BYTES, Secret,
 };
 use ottla_broker::LocalUser;
-use ottla_types::acl::Operation;
 use ottla_wire::messages::AlterUserScramCredentialsRequest;
 use serde::{Deserialize, Serialize};
 
@@ -23,15 +22,8 @@ const MECHANISM_OPTIONS: &[(&str, &str)] =
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(in crate::actions) enum UserChange {
-    SetPassword {
-        user: String,
-        credentials: Vec<CredentialRow>,
-        #[serde(default)]
-        is_new: bool,
-    },
-    Delete {
-        user: String,
-    },
+    SetPassword { user: String, credentials: Vec<CredentialRow> },
+    Delete { user: String },
 }
 
 pub(super) fn fields() -> Vec<Field> {
@@ -50,7 +42,7 @@ pub(super) async fn propose_new(
     let mechanism = mechanism(form.text("mechanism")?)?.name().to_owned();
     check_unused(request, name).await?;
     let credentials = vec![CredentialRow { mechanism, iterations: DEFAULT_ITERATIONS.cast_signed() }];
-    Ok(set_password(UserRow { name: name.to_owned(), credentials }, true))
+    Ok(set_password(UserRow { name: name.to_owned(), credentials }))
 }
 
 /// Another mechanism would give an existing account a second password.
@@ -75,7 +67,7 @@ fn check_not_own(caller: &LocalUser, name: &str) -> Result<(), HttpError> {
 
 /// All mechanisms of the user get the password, so that the old one ends.
 pub(super) async fn propose_password(request: &PageRequest) -> Result<(UserChange, ChangeTable), HttpError> {
-    find(&request.user.local, &request.text("user")).await.map(|user| set_password(user, false))
+    find(&request.user.local, &request.text("user")).await.map(set_password)
 }
 
 pub(super) async fn propose_deletion(request: &PageRequest) -> Result<(UserChange, ChangeTable), HttpError> {
@@ -85,9 +77,9 @@ pub(super) async fn propose_deletion(request: &PageRequest) -> Result<(UserChang
     Ok((UserChange::Delete { user: user.name }, table))
 }
 
-fn set_password(user: UserRow, is_new: bool) -> (UserChange, ChangeTable) {
+fn set_password(user: UserRow) -> (UserChange, ChangeTable) {
     let table = table(&user);
-    (UserChange::SetPassword { user: user.name, credentials: user.credentials, is_new }, table)
+    (UserChange::SetPassword { user: user.name, credentials: user.credentials }, table)
 }
 
 fn table(user: &UserRow) -> ChangeTable {
@@ -113,30 +105,26 @@ impl UserChange {
         }
     }
 
-    pub(super) async fn apply(&self, request: &PageRequest, form: &Form) -> Result<(), HttpError> {
-        let caller = &request.user.local;
+    pub(super) fn remarks(&self, request: &PageRequest) -> Vec<String> {
+        let UserChange::SetPassword { credentials, .. } = self else { return Vec::new() };
+        let listeners = request.app.broker.listeners();
+        let is_offered =
+            |one: &CredentialRow| listeners.iter().any(|listener| listener.offers_mechanism(&one.mechanism));
+        if credentials.iter().any(is_offered) {
+            return Vec::new();
+        }
+        let names = Vec::from_iter(credentials.iter().map(|one| one.mechanism.as_str())).join(" or ");
+        vec![format!("no listener of this node offers {names}, so the user cannot log in yet")]
+    }
+
+    pub(super) async fn apply(&self, caller: &LocalUser, form: &Form) -> Result<(), HttpError> {
         match self {
-            UserChange::SetPassword { user, credentials, is_new } => {
-                // The request checks this too, but only after the password is hashed.
-                request.require(Right::Cluster(Operation::Alter), "")?;
-                if !(1..=MECHANISMS.len()).contains(&credentials.len()) {
-                    return Err(HttpError::bad_request("a user must have one or two mechanisms"));
-                }
-                // The user may have been added, changed or deleted since the confirmation was shown.
-                let current;
-                let credentials = if *is_new {
-                    check_unused(request, user).await?;
-                    credentials
-                } else {
-                    current = find(caller, user).await?;
-                    &current.credentials
-                };
+            UserChange::SetPassword { user, credentials } => {
                 for credential in credentials {
                     alter(caller, upsertion(user.clone(), credential, password(form)?).await?).await?;
                 }
             }
             UserChange::Delete { user } => {
-                check_not_own(caller, user)?;
                 for credential in find(caller, user).await?.credentials {
                     alter(caller, users::delete(user, mechanism(&credential.mechanism)?)).await?;
                 }
@@ -146,13 +134,13 @@ impl UserChange {
     }
 }
 
-fn password(form: &Form) -> Result<Secret, HttpError> {
+pub(in crate::actions) fn password(form: &Form) -> Result<Secret, HttpError> {
     let why = match form.text("password")? {
         "" => "the password is empty",
         password if password == form.text("repeated")? => return Ok(Secret::new(password)),
         _ => "the passwords do not match",
     };
-    Err(HttpError::bad_request(format!("{why}, so nothing was changed; go back and enter it again")))
+    Err(HttpError::bad_request(format!("{why}, so nothing was changed")))
 }
 
 /// Hashes the password on a thread that serves no connection.

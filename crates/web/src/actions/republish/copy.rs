@@ -70,14 +70,7 @@ pub(super) async fn read(
         if copies.contains_key(&(partition, offset)) {
             continue;
         }
-        let query = RecordQuery {
-            topic: topic.to_owned(),
-            partition,
-            offset: Some(offset),
-            count: 1,
-            end: None,
-            max_bytes: 1,
-        };
+        let query = RecordQuery { topic: topic.to_owned(), partition, offset, end: None, max_bytes: 1 };
         let range =
             records::read(&app.broker, query).await.map_err(|error| http_error(error, topic, partition))?;
         let wanted = Arc::clone(&shared);

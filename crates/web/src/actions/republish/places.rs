@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// Limits a selection, because the confirmation form carries every record's partition and offset.
-pub(super) const MAX_RECORDS: usize = 10_000;
+const MAX_RECORDS: usize = 10_000;
 const MAX_SEARCH_TIME: Duration = Duration::from_secs(60);
 
 /// Partitions and offsets.
@@ -22,7 +22,7 @@ pub(super) async fn selected(request: &PageRequest) -> Result<Places, HttpError>
     if places.is_empty() {
         return Err(HttpError::bad_request("no message is selected: go back and select at least one"));
     }
-    Ok(places)
+    if places.len() > MAX_RECORDS { Err(too_many()) } else { Ok(places) }
 }
 
 fn parse(text: &str) -> Result<(i32, i64), HttpError> {
@@ -60,7 +60,7 @@ async fn all_matches(request: &PageRequest) -> Result<Places, HttpError> {
     Err(too_many())
 }
 
-pub(super) fn too_many() -> HttpError {
+fn too_many() -> HttpError {
     HttpError::bad_request(format!(
         "the console republishes at most {} messages at once, and searches for at most a minute; narrow the search, \
          or use `ottla redrive`",

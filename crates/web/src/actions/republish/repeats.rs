@@ -7,9 +7,10 @@ use crate::kafka::send;
 use crate::request::PageRequest;
 use crate::shard::redriven;
 use axum::http::StatusCode;
-use ottla_admin::redriven::group_of;
+use ottla_admin::redriven::{commit, group_of};
 use ottla_broker::Resource;
 use ottla_types::acl::Operation;
+use std::collections::BTreeSet;
 
 /// Removes the records that were already sent back from `places`. Returns a message if there were any.
 pub(super) async fn remove(
@@ -40,11 +41,13 @@ pub(super) fn may_remember(request: &PageRequest, topic: &str) -> bool {
 
 pub(super) async fn remember(request: &PageRequest, topic: &str, sent: Places) -> Result<(), HttpError> {
     let mut redriven = redriven::of_topic(&request.app.broker, topic.to_owned()).await?;
-    for places in Vec::from_iter(sent).chunk_by(|a, b| a.0 == b.0) {
-        let partition = places[0].0;
-        let offsets = redriven.entry(partition).or_default();
-        places.iter().for_each(|(_, offset)| offsets.add(*offset..offset + 1));
-        send(&request.user.local, offsets.commit(topic, partition), 9, |_| None).await?;
+    for (partition, offset) in &sent {
+        redriven.entry(*partition).or_default().add(*offset..offset + 1);
+    }
+    let changed = BTreeSet::from_iter(sent.iter().map(|(partition, _)| *partition));
+    if !changed.is_empty() {
+        let offsets = changed.into_iter().map(|partition| (partition, &redriven[&partition]));
+        send(&request.user.local, commit(topic, offsets), 9, |_| None).await?;
     }
     Ok(())
 }
