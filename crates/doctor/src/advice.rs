@@ -1,6 +1,7 @@
 //! How to fix each mistake, in the terms of the client's library.
 
 use crate::finding::{Client, Code};
+use ottla_text::shell_word;
 use ottla_types::library::Library;
 
 /// Picks a library's name for a setting, given its names in Java, franz-go, Sarama, Python and KafkaJS.
@@ -51,6 +52,11 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
         Code::RefusedCommit => {
             "If the group's lag keeps growing, restart the application, which then continues from the committed \
              offsets. If it has no group, or uses assign(), check that it has repeated the failed transaction."
+                .to_owned()
+        }
+        Code::PoisonRecord => {
+            "Look for the error in the consumer's log. If the consumer commits several records at once, the cause may \
+             be a later record; committing after each one narrows it down."
                 .to_owned()
         }
         Code::OutboxStopped => {
@@ -112,6 +118,17 @@ pub(crate) fn fix(code: Code, client: Option<&Client>) -> String {
             format!("Process fewer records per transaction, or raise {setting} on the producer.")
         }
     }
+}
+
+/// The sentence with the command that skips the record at an offset.
+pub(crate) fn skip(group: &str, topic: &str, partition: i32, offset: i64) -> String {
+    // A finding has no control characters, and a command with an escaped name would address another group.
+    let group = if group.contains(char::is_control) { "GROUP".to_owned() } else { shell_word(group) };
+    format!(
+        " To skip exactly this record, stop the consumers and run `ottla group skip --topic={} \
+         --partition={partition} --offset={offset} -- {group}`.",
+        shell_word(topic)
+    )
 }
 
 fn fence_former_owner(library: Library) -> String {

@@ -34,6 +34,8 @@ pub enum Code {
     UncommittedPartition,
     /// The broker has refused a commit after several nodes crashed, and the application had to repeat its input.
     RefusedCommit,
+    /// A group keeps starting at the same record without getting past it.
+    PoisonRecord,
     /// An outbox publishes nothing until an operator steps in.
     OutboxStopped,
     /// An outbox has replaced its replication slot.
@@ -72,6 +74,7 @@ impl Code {
         Code::OffsetBeyondEnd,
         Code::UncommittedPartition,
         Code::RefusedCommit,
+        Code::PoisonRecord,
         Code::OutboxStopped,
         Code::OutboxRecovered,
         Code::OutboxRowsDeleted,
@@ -100,6 +103,7 @@ impl Code {
             Code::OffsetBeyondEnd => "offset-beyond-end",
             Code::UncommittedPartition => "uncommitted-partition",
             Code::RefusedCommit => "refused-commit",
+            Code::PoisonRecord => "poison-record",
             Code::OutboxStopped => "outbox-stopped",
             Code::OutboxRecovered => "outbox-recovered",
             Code::OutboxRowsDeleted => "outbox-rows-deleted",
@@ -143,6 +147,9 @@ impl Code {
             }
             Code::RefusedCommit => {
                 "A transaction failed after a recovery or a crash of several nodes, so its input must be processed again."
+            }
+            Code::PoisonRecord => {
+                "A consumer keeps starting at the same record, so it may be crashing there."
             }
             Code::OutboxStopped => "An outbox has stopped, so its rows are not published.",
             Code::OutboxRecovered => {

@@ -22,7 +22,7 @@ pub enum Update {
     New(Box<Finding>),
     /// A known finding has occurred again.
     Repeated,
-    /// The finding is silenced, or its topic is deleted.
+    /// The finding is silenced or withdrawn, or its topic is deleted.
     Ignored,
 }
 
@@ -84,6 +84,10 @@ impl Findings {
             return Update::Ignored;
         }
         let key = key(symptom.code(), subjects, &symptom.clients);
+        if symptom.withdraws_finding() {
+            self.entries.remove(&key);
+            return Update::Ignored;
+        }
         let Some(known) = self.entries.get_mut(&key).filter(|known| is_current(&known.finding, now)) else {
             let finding = symptom.to_finding(now, topic.as_deref());
             self.insert(finding.clone());

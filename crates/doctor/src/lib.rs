@@ -18,6 +18,7 @@ mod input;
 mod observer;
 mod outbox;
 mod producer;
+mod restarts;
 mod silence;
 mod story;
 mod symptom;

@@ -9,6 +9,7 @@ use crate::event::{
 };
 use crate::input::Input;
 use crate::producer::{Disturbances, Producer};
+use crate::restarts::Restarts;
 use crate::story::{InputRow, TransactionStory};
 use crate::symptom::{CommitMoment, Evidence, Symptom, TopicNames};
 use crate::table::Table;
@@ -31,6 +32,7 @@ pub struct Observer {
     /// The transactional id that has last sent the offsets of each member.
     members: Table<Box<str>, Arc<str>>,
     uncommitted: UncommittedPartitions,
+    restarts: Restarts,
     refused_inputs: RefusedInputs,
     commits: CommitCounts,
     aborts: u64,
@@ -46,6 +48,7 @@ impl Default for Observer {
             inputs: Table::new(MAX_INPUT_PARTITIONS),
             members: Table::new(MAX_TRANSACTIONAL_IDS),
             uncommitted: UncommittedPartitions::default(),
+            restarts: Restarts::default(),
             refused_inputs: RefusedInputs::default(),
             commits: CommitCounts::default(),
             aborts: 0,
@@ -79,9 +82,12 @@ impl Observer {
         }
     }
 
-    /// Whether any group may consume in transactions. Until then, fetches and heartbeats need not be reported.
+    /// Whether any group may consume in transactions, or be stuck. Until then, fetches and heartbeats need not be
+    /// reported.
     pub fn has_inputs(&self) -> bool {
-        !self.inputs.is_empty() || (!self.uncommitted.is_empty() && !self.producers.is_empty())
+        !self.inputs.is_empty()
+            || self.restarts.needs_fetches()
+            || (!self.uncommitted.is_empty() && !self.producers.is_empty())
     }
 
     /// What has been checked.
@@ -221,6 +227,18 @@ impl Observer {
         }
     }
 
+    /// A consumer has received these committed offsets. An offset is negative if the group has none.
+    pub fn positions_received(
+        &mut self,
+        sender: Sender<'_>,
+        group: &str,
+        offsets: impl Iterator<Item = (Partition, i64)>,
+    ) {
+        if group.len() <= MAX_NAME_BYTES {
+            self.symptoms.extend(self.restarts.started(sender, group, offsets));
+        }
+    }
+
     /// Reports a symptom if an offset committed outside a transaction is beyond the end of its partition.
     pub fn plain_position(
         &mut self,
@@ -255,6 +273,7 @@ impl Observer {
         let mut worst: Option<Symptom> = None;
         for (partition, offset) in offsets {
             self.uncommitted.committed(membership.group, partition);
+            self.symptoms.extend(self.restarts.committed(membership.group, partition, offset));
             let Some(input) = find(&mut self.inputs, partition, membership.group) else { continue };
             let producer = self.producers.get(&input.transactional_id);
             let last = producer.and_then(|producer| producer.transactions().next());
@@ -287,6 +306,7 @@ impl Observer {
             .into_iter()
             .flatten()
             .for_each(|input| input.fetch(host, offset, self.aborts));
+        self.restarts.fetched(host, partition, offset);
         if !self.uncommitted.is_empty() {
             self.symptoms.extend(self.uncommitted.fetched(now, host, partition, offset, &self.commits));
         }

@@ -34,6 +34,8 @@ pub(crate) enum Evidence {
     BeyondEnd { offset: i64, end: i64, is_certain: bool },
     NeverCommitted { first: i64, others: u64, is_repeated: bool },
     RefusedCommit { is_rewound: bool },
+    RepeatedStarts { offset: i64, attempts: u32, others: usize },
+    PassedStart,
 }
 
 /// Why a transaction has timed out.
@@ -69,6 +71,7 @@ impl Symptom {
             Evidence::StepWaits { .. } => Code::SlowTransactionSteps,
             Evidence::RepeatedInput { .. } => Code::DuplicateProcessing,
             Evidence::UnfencedHandover => Code::UnfencedOffsets,
+            Evidence::RepeatedStarts { .. } | Evidence::PassedStart => Code::PoisonRecord,
             Evidence::BeyondEnd { .. } => Code::OffsetBeyondEnd,
             Evidence::NeverCommitted { .. } => Code::UncommittedPartition,
             Evidence::RefusedCommit { .. } => Code::RefusedCommit,
@@ -87,6 +90,8 @@ impl Symptom {
             | Evidence::AbortedRecords { .. }
             | Evidence::StepWaits { .. }
             | Evidence::RefusedCommit { is_rewound: true }
+            | Evidence::RepeatedStarts { .. }
+            | Evidence::PassedStart
             | Evidence::LateRequest { cause: DelayCause::Broker | DelayCause::Unclear, .. } => Severity::Note,
             Evidence::PlainCommit { .. }
             | Evidence::RepeatedLastRecord { .. }
@@ -103,11 +108,22 @@ impl Symptom {
         matches!(self.evidence, Evidence::RefusedCommit { is_rewound: true })
     }
 
-    /// The text mentions no resource other than `topic`, so it is safe for any user who may see the finding's fields.
+    /// Whether it is no occurrence, but shows that the condition has ended.
+    pub(crate) fn withdraws_finding(&self) -> bool {
+        matches!(self.evidence, Evidence::PassedStart)
+    }
+
+    /// The text mentions only the resources in the finding's fields, so it is safe for any user who may see those.
     pub(crate) fn to_finding(&self, now: i64, topic: Option<&str>) -> Finding {
         let code = self.code();
         let partition = self.partition.map(|partition| partition.index);
         let place = format!("{}-{}", topic.unwrap_or_default().escape_debug(), partition.unwrap_or_default());
+        let mut fix = advice::fix(code, self.clients.first());
+        if let (Evidence::RepeatedStarts { offset, .. }, Some(group), Some(topic), Some(partition)) =
+            (self.evidence, &self.group, topic, partition)
+        {
+            fix += &advice::skip(group, topic, partition, offset);
+        }
         Finding {
             code,
             severity: self.severity(),
@@ -119,7 +135,7 @@ impl Symptom {
             offsets: self.evidence.offsets(),
             clients: self.clients.clone(),
             evidence: self.evidence.describe(&place),
-            fix: advice::fix(code, self.clients.first()),
+            fix,
             count: 1,
             first_seen_ms: now,
             last_seen_ms: now,
@@ -138,7 +154,9 @@ impl Evidence {
         match self {
             Evidence::PlainCommit { from, to, .. } | Evidence::RepeatedInput { from, to } => before(from, to),
             Evidence::BeyondEnd { offset, end, .. } => before(Some(end), offset),
-            Evidence::LastRecordCommits { offset, .. } | Evidence::RepeatedLastRecord { offset } => {
+            Evidence::LastRecordCommits { offset, .. }
+            | Evidence::RepeatedLastRecord { offset }
+            | Evidence::RepeatedStarts { offset, .. } => {
                 Some(OffsetRange { first: Some(offset), last: offset })
             }
             Evidence::SkippedRecords { from, aborted_end, .. } => before(from, aborted_end),
@@ -149,6 +167,7 @@ impl Evidence {
             | Evidence::UnfencedHandover
             | Evidence::NeverCommitted { .. }
             | Evidence::RefusedCommit { .. }
+            | Evidence::PassedStart
             | Evidence::StepWaits { .. } => None,
         }
     }
@@ -194,6 +213,16 @@ impl Evidence {
                     "This node has not seen the consumer return to the input of that transaction."
                 }
             ),
+            Evidence::RepeatedStarts { attempts, others, .. } => format!(
+                "{attempts} times in a row, the group fetched from {records} and then started there again.{}",
+                match others {
+                    0 => String::new(),
+                    _ => format!(
+                        " The cause may also be in its other partitions, of which {others} did the same."
+                    ),
+                }
+            ),
+            Evidence::PassedStart => format!("The group has committed another offset of {place}."),
             Evidence::UnfencedHandover => format!(
                 "{place} passed to another transactional id. Its offsets carry no member id, so the broker would \
                  still accept a transaction of the former owner."

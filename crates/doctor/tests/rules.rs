@@ -3,6 +3,8 @@
 
 #[path = "rules/outcomes.rs"]
 mod outcomes;
+#[path = "rules/restarts.rs"]
+mod restarts;
 
 use ottla_doctor::{
     Code, Ending, Finding, Findings, InputPosition, Membership, Observer, Partition, ProducerKey,

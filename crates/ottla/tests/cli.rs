@@ -13,6 +13,7 @@ mod doctor;
 mod export;
 mod groups;
 mod operating;
+mod poison;
 mod records;
 mod redrive;
 mod registry;

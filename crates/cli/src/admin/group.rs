@@ -8,6 +8,7 @@ mod lag;
 mod reset;
 mod saved_offsets;
 pub(crate) mod share_offsets;
+mod skip;
 
 use crate::connection::Connect;
 use crate::failure::{Failure, refused};
@@ -53,6 +54,7 @@ enum Command {
     },
     #[command(visible_alias = "seek")]
     Reset(reset::Reset),
+    Skip(skip::Skip),
     DeleteOffsets(reset::DeleteOffsets),
     Config(config::GroupConfig),
 }
@@ -79,6 +81,7 @@ impl Group {
             }
             Command::Offsets { group } => offsets(&client, &group, json, out).await,
             Command::Reset(reset) => reset.run(&client, json, out).await,
+            Command::Skip(skip) => skip.run(&client, json, out).await,
         }
     }
 }

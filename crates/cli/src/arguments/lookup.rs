@@ -26,6 +26,12 @@ pub(crate) struct PartitionFlag {
     partition: Vec<i32>,
 }
 
+impl From<i32> for PartitionFlag {
+    fn from(partition: i32) -> PartitionFlag {
+        PartitionFlag { partition: vec![partition] }
+    }
+}
+
 impl TopicSelection {
     pub(crate) fn one(name: &str, regex: bool) -> TopicSelection {
         TopicSelection { topics: vec![name.to_owned()], regex }

@@ -19,6 +19,7 @@ pub const FINDING_CODES: &[&str] = &[
     "offset-beyond-end",
     "uncommitted-partition",
     "refused-commit",
+    "poison-record",
     "outbox-stopped",
     "outbox-recovered",
     "outbox-rows-deleted",

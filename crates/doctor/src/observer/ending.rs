@@ -38,6 +38,7 @@ impl Observer {
             !transaction.has_room_for_input() || transaction.inputs.iter().any(|row| Some(row.to) > row.from);
         let mut is_caught_up = true;
         for InputRow { group, partition, to: offset, .. } in &transaction.inputs {
+            self.symptoms.extend(self.restarts.committed(group, *partition, *offset));
             let Some(input) = find(&mut self.inputs, *partition, group) else { continue };
             let position = match position(*partition, *offset) {
                 InputPosition::AtLastRecord { .. } if owner.has_caught_up => InputPosition::Behind,

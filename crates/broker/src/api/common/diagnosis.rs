@@ -81,7 +81,10 @@ pub(crate) fn positions_requested(ctx: &Context, session: &Session, group: &Offs
         let rows =
             topic.partitions.iter().map(|row| (row.partition_index, row.committed_offset, row.error_code));
         offsets(ctx, &topic.name, topic.topic_id, rows, |observer, offsets| {
-            observer.positions_requested(now, sender(session), &group.group_id, offsets.map(|(at, _)| at));
+            let offsets = Vec::from_iter(offsets);
+            let partitions = offsets.iter().map(|(at, _)| *at);
+            observer.positions_requested(now, sender(session), &group.group_id, partitions);
+            observer.positions_received(sender(session), &group.group_id, offsets.into_iter());
         });
     }
 }

@@ -11,7 +11,8 @@ use crate::output::out::{Out, numbers};
 use crate::output::terminal::say;
 use clap::{ArgGroup, Args};
 use ottla_client::{
-    Client, ClientError, CommittedOffset, Coordinator, GroupOffset, Isolation, TopicPartition, by_topic,
+    Client, ClientError, CommittedOffset, Coordinator, GroupOffset, Isolation, TopicPartition, all_ok,
+    by_topic,
 };
 use ottla_wire::ErrorCode;
 use ottla_wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -74,6 +75,22 @@ pub(super) struct DeleteOffsets {
 }
 
 impl Reset {
+    /// The reset of one partition to an offset.
+    pub(super) fn of_partition(group: String, at: &TopicPartition, offset: i64, dry_run: bool) -> Reset {
+        Reset {
+            group,
+            topic: vec![at.topic.to_string()],
+            all_topics: false,
+            partitions: at.partition.into(),
+            to: Some(Position::Offset(offset)),
+            shift: None,
+            from_file: None,
+            dry_run,
+            create: false,
+            share: false,
+        }
+    }
+
     pub(super) async fn run(self, client: &Client, json: bool, out: &mut Out) -> Result<(), Failure> {
         let (current, is_share) = self.current_offsets(client).await?;
         let saved =
@@ -111,6 +128,7 @@ impl Reset {
         current: &OffsetMap,
         changes: &SavedOffsets,
     ) -> Result<(), Failure> {
+        let found = all_ok(client.shared_topics(changes.keys().cloned(), false).await)?;
         let mut topics = Vec::new();
         for (name, partitions) in changes {
             let partitions = partitions.iter().filter_map(|(partition, new)| {
@@ -123,7 +141,7 @@ impl Reset {
             });
             topics.push(OffsetCommitRequestTopic {
                 name: name.as_str().into(),
-                topic_id: client.topic(name, false).await?.id,
+                topic_id: found[name].id,
                 partitions: partitions.collect(),
                 ..Default::default()
             });
