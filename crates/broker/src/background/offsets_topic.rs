@@ -4,9 +4,10 @@
 //! appends the differences to the state twice a second. A change that the topic refuses is kept, and is tried again
 //! with the next differences.
 
-use super::offset_records;
+use super::offset_records::{self, Positions};
 use super::topic_io::{self, Appender, Interruption, MAX_DECOMPRESSED};
 use crate::context::Context;
+use crate::host::HostError;
 use bytes::Bytes;
 use ottla_core::catalog::OFFSETS_TOPIC;
 use ottla_core::{Shard, offsets_partition};
@@ -35,6 +36,8 @@ struct GroupCopy {
     round: u64,
     /// The hash of the last value of each key.
     hashes: BTreeMap<Bytes, u64>,
+    /// The offsets that these keys stand for. Empty if the next update must encode all of them.
+    positions: Positions,
 }
 
 /// What the topic has after the unwritten changes.
@@ -110,7 +113,7 @@ impl TopicCopy {
         for group_id in changed {
             let copy = self.groups.entry(group_id.clone()).or_default();
             let changes = changes.entry(offsets_partition(&group_id, self.partitions)).or_default();
-            changes.extend(copy.replace(offset_records::of_group(ctx, group_id.into()).await?));
+            changes.extend(copy.update(ctx, &group_id).await?);
         }
         for partition in self.unwritten.keys() {
             changes.entry(*partition).or_default();
@@ -174,18 +177,35 @@ fn record((key, value): &(Bytes, Option<Bytes>), timestamp: i64) -> NewRecord<'_
 }
 
 impl GroupCopy {
-    /// Takes the current records of the group, and returns the differences.
+    /// Returns the differences to the group. Only its changed offsets are encoded, unless a key may have to be deleted.
+    async fn update(&mut self, ctx: &Context, group_id: &str) -> Result<Changes, HostError> {
+        let known = std::mem::take(&mut self.positions);
+        let known_count = known.len();
+        let mut found = offset_records::of_group(ctx, group_id.into(), known).await?;
+        if found.unchanged > 0 && found.unchanged + found.replaced < known_count {
+            found = offset_records::of_group(ctx, group_id.into(), Positions::new()).await?;
+        }
+        self.positions = found.positions;
+        Ok(if found.unchanged == 0 { self.replace(found.records) } else { self.add(found.records) })
+    }
+
+    /// Takes all current records of the group, and returns the differences.
     fn replace(&mut self, records: BTreeMap<Bytes, Bytes>) -> Changes {
         let mut changes: Changes = self
             .hashes
             .extract_if(.., |key, _| !records.contains_key(key))
             .map(|(key, _)| (key, None))
             .collect();
+        changes.extend(self.add(records));
+        changes
+    }
+
+    /// Takes some current records of the group, and returns those that differ.
+    fn add(&mut self, records: BTreeMap<Bytes, Bytes>) -> Changes {
         let changed = records
             .into_iter()
             .filter(|(key, value)| self.hashes.insert(key.clone(), hash(value)) != Some(hash(value)));
-        changes.extend(changed.map(|(key, value)| (key, Some(value))));
-        changes
+        changed.map(|(key, value)| (key, Some(value))).collect()
     }
 }
 
@@ -218,8 +238,13 @@ impl Comparison {
             };
             copy.round = self.round;
             let version = (offsets, generation, shard.catalog().visibility_changes());
-            if copy.version.replace(version) != Some(version) {
+            let previous = copy.version.replace(version);
+            if previous != Some(version) {
                 self.changed.push(group_id.to_owned());
+            }
+            // Either can remove a key although no offset has changed.
+            if previous.is_some_and(|(_, earlier, hidden)| (earlier, hidden) != (generation, version.2)) {
+                copy.positions.clear();
             }
         }
         self
