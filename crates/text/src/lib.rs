@@ -17,6 +17,7 @@
 
 #![forbid(unsafe_code)]
 
+mod client_properties;
 mod error;
 mod indent;
 mod json;
@@ -25,6 +26,7 @@ mod shell;
 mod stream;
 mod whole;
 
+pub use client_properties::read_client_properties;
 pub use error::TextError;
 pub use indent::{JsonPiece, indent_json};
 pub use json::unescape_json;

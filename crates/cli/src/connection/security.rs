@@ -64,7 +64,7 @@ impl TlsFlags {
     /// The properties of the file, overridden by the other flags.
     pub(crate) fn properties(&self) -> Result<Properties, Failure> {
         let mut properties = match &self.command_config {
-            Some(path) => ottla_text::read_properties(&path.display().to_string(), &read_bytes(path)?)
+            Some(path) => ottla_text::read_client_properties(&path.display().to_string(), &read_bytes(path)?)
                 .map_err(|error| Failure::new(error.to_string()))?,
             None => Properties::new(),
         };

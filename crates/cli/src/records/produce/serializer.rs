@@ -15,6 +15,9 @@ use ottla_registry_formats::framing::frame;
 use ottla_types::registry::{SchemaId, SchemaType};
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use std::cell::Cell;
+
+const MAX_SCHEMA_STEPS: usize = 500;
 
 #[derive(Args)]
 pub(super) struct SchemaFlags {
@@ -121,7 +124,7 @@ impl Serializer {
         }
         let document: Value = serde_json::from_str(&version.body.text).unwrap_or_default();
         let takes_only_objects = schema.schema_type() == SchemaType::Protobuf
-            || matches!(document["type"].as_str(), Some("record" | "map" | "object"));
+            || takes_only_objects(&document, &document, &Cell::new(MAX_SCHEMA_STEPS));
         Ok(Serializer { part, label, id: SchemaId(version.id), schema, message, takes_only_objects })
     }
 
@@ -147,6 +150,21 @@ impl Serializer {
     }
 }
 
+/// Whether a part of an Avro schema or a JSON Schema admits nothing but objects. `steps` limits the search, because
+/// references can form cycles.
+fn takes_only_objects(document: &Value, part: &Value, steps: &Cell<usize>) -> bool {
+    let Some(remaining) = steps.get().checked_sub(1) else { return false };
+    steps.set(remaining);
+    let is_object = |part: &Value| takes_only_objects(document, part, steps);
+    let branches = |keyword: &str| part[keyword].as_array().filter(|branches| !branches.is_empty());
+    let referenced = part["$ref"].as_str().and_then(|target| document.pointer(target.strip_prefix('#')?));
+    matches!(part["type"].as_str(), Some("record" | "map" | "object"))
+        || part["type"].as_array().is_some_and(|types| *types == ["object"])
+        || referenced.is_some_and(is_object)
+        || branches("allOf").is_some_and(|all| all.iter().any(is_object))
+        || ["oneOf", "anyOf"].into_iter().filter_map(branches).any(|all| all.iter().all(is_object))
+}
+
 fn not_utf8(name: &str) -> String {
     format!("the {name} is not UTF-8; save the input as UTF-8")
 }
@@ -168,5 +186,31 @@ fn not_json(name: &str, json: &[u8], error: &serde_json::Error) -> String {
         ),
         1 => format!("the {name} is not JSON: {cause} at byte {}", error.column()),
         line => format!("the {name} is not JSON: {cause} on its line {line}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn an_object_is_recognized_behind_references_and_combinations() {
+        let definitions = json!({ "order": { "type": "object" }, "list": { "type": "array" } });
+        let (order, list) = (json!({ "$ref": "#/$defs/order" }), json!({ "$ref": "#/$defs/list" }));
+        for (mut schema, expected) in [
+            (order.clone(), true),
+            (json!({ "allOf": [{}, order] }), true),
+            (json!({ "oneOf": [order, { "type": ["object"] }] }), true),
+            (json!({ "anyOf": [order, list] }), false),
+            (json!({ "allOf": [{ "$ref": "#" }, { "$ref": "#" }] }), false),
+        ] {
+            schema["$defs"] = definitions.clone();
+            assert_eq!(
+                takes_only_objects(&schema, &schema, &Cell::new(MAX_SCHEMA_STEPS)),
+                expected,
+                "{schema}"
+            );
+        }
     }
 }
