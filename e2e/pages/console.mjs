@@ -85,7 +85,7 @@ await check("Live shows charts and new messages; shortcuts and local times work"
   await page.keyboard.type("/auto.create");
   await follow(page, "Show");
   assert.match(await text(page), /auto\.create\.topics\.enable[^]*true or false/);
-  await open(page, "/transaction/abort?id=checkout-7");
+  await open(page, "/transactions");
   await page.hover("time");
   assert.match(await page.getAttribute("time", "title"), /GMT\+9/);
 });

@@ -40,13 +40,13 @@ export async function startBroker(...flags) {
 }
 
 // Runs a check on a new page, which may contact only this machine, open no dialog and log no error.
-// `status` is an HTTP error status that the check provokes.
+// `status` is an HTTP error status that the check provokes, or a pattern for several.
 export async function check(name, { status, ...options }, work) {
   const context = await browser.newContext({ viewport: { width: 1300, height: 900 }, reducedMotion: "reduce", ...options });
   const page = await context.newPage();
   const trouble = [];
   page.on("console", (message) => {
-    if (message.type() === "error" && !message.text().includes(`status of ${status}`)) trouble.push(message.text());
+    if (message.type() === "error" && !message.text().match(`status of ${status}`)) trouble.push(message.text());
   });
   page.on("pageerror", (error) => trouble.push(String(error)));
   page.on("dialog", (dialog) => { trouble.push("a dialog opened"); dialog.dismiss(); });

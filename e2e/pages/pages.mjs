@@ -7,4 +7,5 @@ await import("./schemas.mjs");
 await import("./logins.mjs");
 await import("./administration.mjs");
 await import("./daily.mjs");
+await import("./slips.mjs");
 await finish();

@@ -69,7 +69,7 @@ pub enum Driver {
     /// Import from Apache Kafka, compare the copy with its source, and let applications continue on it.
     Import(import::Options),
     /// Look at the reference and the broker's pages in a real browser.
-    Pages,
+    Pages(pages::Options),
     /// Prove exactly-once under `kill -9` of the broker and of the workers.
     Eos(eos::Options),
     /// Kill one node or all of them while acknowledged steps are not durable, under stock clients.
@@ -126,7 +126,7 @@ pub fn run(driver: Driver) -> Result<(), String> {
         Driver::Logins(options) => logins::run(&options),
         Driver::Compaction(options) => compaction::run(&options),
         Driver::Import(options) => import::run(&options),
-        Driver::Pages => pages::run(),
+        Driver::Pages(options) => pages::run(&options),
         Driver::Eos(options) => eos::run(&options),
         Driver::Recoveries(options) => recoveries::run(&options),
         Driver::EarlyAcks(options) => early_acks::run(&options),
