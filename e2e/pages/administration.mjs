@@ -13,6 +13,7 @@ const SETTINGS = [
   "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
   "super.users=User:admin",
   // This outbox stops before it connects anywhere, and its message quotes the setting.
+  "ottla.outbox.shop.url=postgresql://relay@127.0.0.1:1/shop",
   `ottla.outbox.shop.slot=${HOSTILE}`,
 ];
 const broker = await startBroker(...SETTINGS.flatMap((setting) => ["--set", setting]));
