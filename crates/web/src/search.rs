@@ -20,7 +20,7 @@ use crate::request::PageRequest;
 use crate::shard::records::{self, ReadError, SearchRange};
 use ottla_types::debug_check;
 use read_ahead::ReadAhead;
-use std::collections::VecDeque;
+use std::collections::{BinaryHeap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use window::WindowScan;
@@ -36,6 +36,11 @@ pub(crate) struct Search {
     pub(crate) filter: Arc<RecordFilter>,
     pub(crate) decoder: RecordDecoder,
     cursors: Vec<Cursor>,
+    /// The priority and the index of each cursor that has more.
+    queue: BinaryHeap<((i64, bool), usize)>,
+    /// The rows of all cursors.
+    buffered_rows: usize,
+    unread_offsets: i64,
     read_ahead: ReadAhead,
     remaining_rows: usize,
     /// Offsets that the search covers.
@@ -118,6 +123,8 @@ impl Search {
             })
             .collect();
         let total = cursors.iter().map(Cursor::unread_offsets).sum();
+        let open = cursors.iter().enumerate().filter(|(_, cursor)| cursor.has_more());
+        let queue = open.map(|(index, cursor)| (cursor.priority(), index)).collect();
         let app = Arc::clone(&request.app);
         let decoder = request.decoder(&topic);
         Search {
@@ -126,6 +133,9 @@ impl Search {
             filter: Arc::new(filter),
             decoder,
             cursors,
+            queue,
+            buffered_rows: 0,
+            unread_offsets: total,
             read_ahead: ReadAhead::default(),
             remaining_rows: count,
             total,
@@ -133,17 +143,25 @@ impl Search {
     }
 
     pub(crate) async fn step(&mut self) -> Result<Step, HttpError> {
-        let buffered: usize = self.cursors.iter().map(|cursor| cursor.rows.len()).sum();
-        let open = self.cursors.iter_mut().enumerate().filter(|(_, cursor)| cursor.has_more());
-        let Some((index, cursor)) =
-            open.max_by_key(|(_, cursor)| cursor.priority()).filter(|_| self.remaining_rows > 0)
-        else {
+        let Some(&(_, index)) = self.queue.peek().filter(|_| self.remaining_rows > 0) else {
             return Ok(Step::End);
         };
-        if let Some(row) = cursor.rows.pop_front() {
-            self.remaining_rows -= 1;
-            return Ok(Step::Match(Box::new(row)));
-        }
+        let step = match self.cursors[index].rows.pop_front() {
+            Some(row) => {
+                self.remaining_rows -= 1;
+                self.buffered_rows -= 1;
+                Step::Match(Box::new(row))
+            }
+            None => self.read_window(index).await.map(|()| Step::Progress)?,
+        };
+        self.queue.pop();
+        let cursor = &self.cursors[index];
+        self.queue.extend(cursor.has_more().then(|| (cursor.priority(), index)));
+        Ok(step)
+    }
+
+    async fn read_window(&mut self, index: usize) -> Result<(), HttpError> {
+        let cursor = &self.cursors[index];
         let slot = Arc::clone(&self.app.search_slots).acquire_owned().await.map_err(unreadable)?;
         let partition = cursor.unread.partition;
         let offsets = cursor.unread.offsets.clone();
@@ -166,7 +184,7 @@ impl Search {
             offsets,
             reached_ms: cursor.reached_ms,
             rows: VecDeque::new(),
-            max_rows: self.remaining_rows.min(MAX_BUFFERED_ROWS.saturating_sub(buffered)).max(1),
+            max_rows: self.remaining_rows.min(MAX_BUFFERED_ROWS.saturating_sub(self.buffered_rows)).max(1),
         };
         let scanned = tokio::task::spawn_blocking(move || {
             let _slot = slot;
@@ -175,20 +193,23 @@ impl Search {
         let WindowScan { decoder, offsets, reached_ms, rows, .. } =
             scanned.await.map_err(unreadable)?.map_err(unreadable)?;
         self.decoder = decoder;
+        self.unread_offsets -= cursor.unread_offsets();
         cursor.unread.offsets = offsets;
+        self.unread_offsets += cursor.unread_offsets();
+        self.buffered_rows += rows.len();
         cursor.reached_ms = reached_ms;
         cursor.rows = rows;
-        Ok(Step::Progress)
+        Ok(())
     }
 
     /// The number of offsets that were looked at.
     pub(crate) fn scanned(&self) -> i64 {
-        self.total - self.cursors.iter().map(Cursor::unread_offsets).sum::<i64>()
+        self.total - self.unread_offsets
     }
 
     /// Whether matches have been found that did not fit into `count`.
     pub(crate) fn has_further_matches(&self) -> bool {
-        self.cursors.iter().any(|cursor| !cursor.rows.is_empty())
+        self.buffered_rows > 0
     }
 
     /// For each partition, the offset before or after which a later search continues; none if no record remains.

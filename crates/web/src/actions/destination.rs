@@ -5,16 +5,14 @@ use crate::error::HttpError;
 use crate::format::size;
 use crate::request::PageRequest;
 use crate::shard::{config, topics};
-
-/// The header of a batch, which counts towards `max.message.bytes`.
-const BATCH_HEADER_BYTES: usize = 61;
+use ottla_wire::batch::BatchBuilder;
 
 pub(super) struct Destination {
     name: String,
     id: String,
     pub(super) partitions: i32,
     needs_key: bool,
-    max_batch_bytes: usize,
+    pub(super) max_batch_bytes: usize,
 }
 
 impl Destination {
@@ -31,18 +29,12 @@ impl Destination {
         })
     }
 
-    /// `message` names the message in an error.
-    pub(super) fn check(
-        &self,
-        message: &str,
-        key: Option<&[u8]>,
-        value: Option<&[u8]>,
-    ) -> Result<(), HttpError> {
+    /// `batch` has just this message, and `message` names it in an error.
+    pub(super) fn check(&self, message: &str, has_key: bool, batch: &BatchBuilder) -> Result<(), HttpError> {
         let name = &self.name;
-        let bytes = [key, value].into_iter().flatten().map(<[u8]>::len).sum::<usize>() + BATCH_HEADER_BYTES;
-        let why = if self.needs_key && key.is_none() {
+        let why = if self.needs_key && !has_key {
             format!("{message} needs a key, because topic {name:?} is compacted")
-        } else if bytes > self.max_batch_bytes {
+        } else if batch.size() > self.max_batch_bytes {
             let limit = size(self.max_batch_bytes as u64);
             format!("{message} is larger than the max.message.bytes of topic {name:?}, which is {limit}")
         } else {

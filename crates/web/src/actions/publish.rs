@@ -86,8 +86,6 @@ pub(super) async fn propose(request: &PageRequest, form: &Form) -> Result<Propos
     let (key, shown_key) = content(request, form, RecordPart::Key, key).await?;
     let (value, shown_value) = content(request, form, RecordPart::Value, value).await?;
     let key_bytes = key.as_ref().map(Content::to_bytes).transpose()?;
-    let value_bytes = value.as_ref().map(Content::to_bytes).transpose()?;
-    destination.check("the message", key_bytes.as_deref(), value_bytes.as_deref())?;
     let by_key = key_bytes.map_or(0, |key| ottla_client::partition_of(&key, count));
     let partition = optional(form, "partition")?.unwrap_or(by_key);
     if !(0..count).contains(&partition) {
@@ -99,6 +97,7 @@ pub(super) async fn propose(request: &PageRequest, form: &Form) -> Result<Propos
     let headers = pairs(form, "headers")?;
     let row = [partition.to_string(), shown_key, shown_value, lines(&headers)];
     let message = NewMessage { topic: request.text("topic"), partition, key, value, headers };
+    destination.check("the message", message.key.is_some(), &message.batch()?)?;
     let table = ChangeTable::new(["Partition", "Key", "Value", "Headers"], [row]);
     Ok(Proposal::new(message, table).relying_on(destination.premises()))
 }
@@ -164,6 +163,10 @@ async fn find_version(request: &PageRequest, name: &str) -> Result<SubjectVersio
 
 impl NewMessage {
     pub(super) async fn publish(&self, user: &LocalUser) -> Result<(), HttpError> {
+        produce(user, &self.topic, self.partition, self.batch()?).await
+    }
+
+    fn batch(&self) -> Result<BatchBuilder, HttpError> {
         let headers = self
             .headers
             .iter()
@@ -177,7 +180,7 @@ impl NewMessage {
             value: value.as_deref(),
             headers: &headers.collect::<Vec<_>>(),
         });
-        produce(user, &self.topic, self.partition, batch).await
+        Ok(batch)
     }
 }
 

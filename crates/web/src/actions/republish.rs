@@ -30,8 +30,8 @@ use std::collections::BTreeMap;
 
 const SHOWN_RECORDS: usize = 20;
 const MAX_TOTAL_BYTES: usize = 32 << 20;
-/// The target batch size, which is far below the usual `max.message.bytes`.
-const BATCH_BYTES: usize = 64 << 10;
+/// The size of a batch, unless the topic has a lower `max.message.bytes`.
+const BATCH_BYTES: usize = 256 << 10;
 
 /// Records are immutable, so a confirmation carries only their partitions and offsets.
 #[derive(Deserialize, Serialize)]
@@ -51,6 +51,9 @@ struct Delivery {
     topic: String,
     partition: i32,
     record: RecordCopy,
+    /// Its size in bytes as a batch of its own. It takes less in a batch with others.
+    size: usize,
+    max_batch_bytes: usize,
 }
 
 pub(super) async fn fields(request: &PageRequest) -> Result<Vec<Field>, HttpError> {
@@ -103,8 +106,8 @@ pub(super) async fn propose(request: &PageRequest, form: &Form) -> Result<Propos
         bytes.as_deref().map_or_else(|| "(null)".to_owned(), |bytes| preview(&ByteText::new(bytes, 80)))
     };
     let (deliveries, premises) = selection.plan(request).await?;
-    let rows =
-        deliveries.into_iter().take(SHOWN_RECORDS).map(|Delivery { source, topic, partition, record }| {
+    let rows = deliveries.into_iter().take(SHOWN_RECORDS).map(
+        |Delivery { source, topic, partition, record, .. }| {
             let (from, offset) = source;
             [
                 format!("{from} @ {offset}"),
@@ -113,7 +116,8 @@ pub(super) async fn propose(request: &PageRequest, form: &Form) -> Result<Propos
                 show(&record.key),
                 show(&record.value),
             ]
-        });
+        },
+    );
     let table = ChangeTable::new(["Partition @ offset", "To topic", "To partition", "Key", "Value"], rows);
     Ok(Proposal { change: selection, table, remarks, premises })
 }
@@ -202,13 +206,17 @@ impl Selection {
             if bytes > MAX_TOTAL_BYTES {
                 return Err(copy::too_large(MAX_TOTAL_BYTES));
             }
-            destinations[&topic].check(&place, record.key.as_deref(), record.value.as_deref())?;
-            let count = destinations[&topic].partitions;
+            let destination = &destinations[&topic];
+            let mut batch = BatchBuilder::new(Compression::None);
+            record.add_to(&mut batch, 0);
+            destination.check(&place, record.key.is_some(), &batch)?;
+            let (size, max_batch_bytes) = (batch.size(), destination.max_batch_bytes.min(BATCH_BYTES));
+            let count = destination.partitions;
             let by_key = || {
                 record.key.as_ref().map_or(partition % count, |key| ottla_client::partition_of(key, count))
             };
             let partition = own_partition.filter(|own| (0..count).contains(own)).unwrap_or_else(by_key);
-            deliveries.push(Delivery { source: *source, topic, partition, record });
+            deliveries.push(Delivery { source: *source, topic, partition, record, size, max_batch_bytes });
         }
         let source = Premise::topic(&self.topic, &source.id);
         Ok((
@@ -225,8 +233,8 @@ async fn deliver<'a>(request: &PageRequest, all: &'a [Delivery]) -> (&'a [Delive
     while let Some(first) = all.get(sent) {
         let mut bytes = 0;
         let fits = |one: &&Delivery| {
-            bytes += one.record.bytes();
-            bytes <= BATCH_BYTES
+            bytes += one.size;
+            bytes <= one.max_batch_bytes
         };
         let count = all[sent..].iter().take_while(fits).count().max(1);
         let mut batch = BatchBuilder::new(Compression::None);

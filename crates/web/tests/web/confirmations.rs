@@ -2,8 +2,10 @@
 
 use crate::web::aborts::{fields, post};
 use crate::web::actions::{act, confirm, review, send};
+use crate::web::registered::{LETTER, framed, letter, register_avro, with_value};
 use crate::web::world::{World, column};
 use axum::http::{StatusCode, header};
+use ottla_client::Record;
 use serde_json::json;
 
 const MESSAGE: [(&str, &str); 2] = [("key", "k"), ("value", "v")];
@@ -169,4 +171,34 @@ async fn a_confirmation_says_what_it_has_understood() {
         assert!(page.contains(words), "{words}: {page}");
     }
     assert!(!review(&world, configure, &[("value", "-1")]).await.text.contains("will delete"));
+}
+
+#[tokio::test]
+async fn a_republish_fits_its_batches_to_the_target() {
+    let world = world_with_letters(200).await;
+    act(&world, "create-topic", &[("name", "narrow"), ("configs", "max.message.bytes=300")]).await;
+    act(&world, "republish?topic=letters&all=true", &[("to", "narrow")]).await;
+    assert_eq!(world.json("/topics/narrow").await["partitions"][0]["end"], 200);
+}
+
+#[tokio::test]
+async fn a_republish_that_fails_partway_names_what_it_has_sent_and_sends_no_more() {
+    let world = World::new().await;
+    world.create("letters", 2).await;
+    let version = register_avro(&world, "strict-value", LETTER).await;
+    let mut producer = world.producer(None).await;
+    for (partition, value) in [(0, b"no schema".to_vec()), (1, framed(&version, &letter(7, "Ada")))] {
+        producer
+            .send("letters", Some(partition), vec![Record { key: None, ..with_value(value) }])
+            .await
+            .unwrap();
+    }
+    let strict =
+        [("name", "strict"), ("partitions", "2"), ("configs", "confluent.value.schema.validation=true")];
+    act(&world, "create-topic", &strict).await;
+    let page = review(&world, "republish?topic=letters&all=true", &[("to", "strict")]).await;
+    for _ in 0..2 {
+        assert!(send(&world, &page).await.text.contains("Only these were republished: 1 @ 0."));
+    }
+    assert_eq!(column(&world.json("/topics/strict").await["partitions"], "end"), json!([0, 1]));
 }
