@@ -62,6 +62,10 @@ pub(crate) fn escape_coloured(text: &str) -> String {
 /// Escapes characters that JSON allows in strings and a terminal acts on. Outside of strings, JSON text has only line
 /// ends of that kind.
 pub(crate) fn escape_json(text: &str) -> String {
+    // Most text is printable ASCII. Without an early exit, the compiler checks many bytes at once.
+    if text.bytes().fold(true, |is_plain, byte| is_plain & (b' '..=b'~').contains(&byte)) {
+        return text.to_owned();
+    }
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         if c != '\n' && is_unprintable(c) {

@@ -320,7 +320,7 @@ impl Consume {
             return out.raw(&self.format.print(record, decoded, rendering));
         }
         let object = format::json(record, self.hex);
-        let text = if rendering.decoded { decoded.add_to(&object) } else { object.to_string() };
+        let text = if rendering.decoded { decoded.add_to(object) } else { object };
         let indented = self.pretty.then(|| pretty::indent(text.as_bytes(), false)).flatten();
         out.json_text(&indented.unwrap_or(text))
     }

@@ -10,6 +10,7 @@ use data_encoding::HEXLOWER;
 use ottla_client::{ConsumedRecord, Header};
 use ottla_microscope::hex_dump::hex_dump;
 use ottla_wire::explain::escape_line;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 /// A parsed pattern.
@@ -269,31 +270,56 @@ fn headers(headers: &[Header], rendering: Rendering) -> Vec<u8> {
     headers.iter().map(one).collect::<Vec<_>>().join(&b',')
 }
 
-/// The record as a JSON object. Bytes that are not UTF-8, or all with `all_hex`, become `{"hex": "…"}`.
-pub(super) fn json(record: &ConsumedRecord, all_hex: bool) -> Value {
-    let bytes = |field: Option<&[u8]>| match field {
-        Some(field) if all_hex => json!({ "hex": HEXLOWER.encode(field) }),
-        _ => bytes(field),
+/// A record as a JSON object. It borrows the bytes, because copying them would cost more than printing them.
+#[derive(Serialize)]
+struct JsonRecord<'a> {
+    topic: &'a str,
+    partition: i32,
+    offset: i64,
+    timestamp: i64,
+    key: Option<JsonBytes<'a>>,
+    value: Option<JsonBytes<'a>>,
+    headers: Vec<(&'a str, Option<JsonBytes<'a>>)>,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum JsonBytes<'a> {
+    Text(&'a str),
+    Binary { hex: String },
+}
+
+impl JsonBytes<'_> {
+    fn of(bytes: &[u8], all_hex: bool) -> JsonBytes<'_> {
+        match str::from_utf8(bytes) {
+            Ok(text) if !all_hex => JsonBytes::Text(text),
+            _ => JsonBytes::Binary { hex: HEXLOWER.encode(bytes) },
+        }
+    }
+}
+
+/// The text of the record as a JSON object. Bytes that are not UTF-8, or all with `all_hex`, become `{"hex": "…"}`.
+pub(super) fn json<'a>(record: &'a ConsumedRecord, all_hex: bool) -> String {
+    let bytes = |field: Option<&'a [u8]>| field.map(|field| JsonBytes::of(field, all_hex));
+    let object = JsonRecord {
+        topic: &record.topic,
+        partition: record.partition,
+        offset: record.offset,
+        timestamp: record.timestamp,
+        key: bytes(record.key.as_deref()),
+        value: bytes(record.value.as_deref()),
+        headers: record
+            .headers
+            .iter()
+            .map(|(name, value)| (name.as_str(), bytes(value.as_deref())))
+            .collect(),
     };
-    let headers = record.headers.iter().map(|(name, value)| json!([name, bytes(value.as_deref())]));
-    json!({
-        "topic": &*record.topic,
-        "partition": record.partition,
-        "offset": record.offset,
-        "timestamp": record.timestamp,
-        "key": bytes(record.key.as_deref()),
-        "value": bytes(record.value.as_deref()),
-        "headers": headers.collect::<Vec<_>>(),
-    })
+    serde_json::to_string(&object).expect("strings and numbers always serialize")
 }
 
 /// Bytes as a JSON value: a string if they are UTF-8, else `{"hex": "…"}`.
 pub(crate) fn bytes(bytes: Option<&[u8]>) -> Value {
-    match bytes.map(std::str::from_utf8) {
-        None => Value::Null,
-        Some(Ok(text)) => Value::from(text),
-        Some(Err(_)) => json!({ "hex": HEXLOWER.encode(bytes.unwrap_or_default()) }),
-    }
+    json!(bytes.map(|bytes| JsonBytes::of(bytes, false)))
 }
 
 #[cfg(test)]
@@ -390,7 +416,7 @@ mod tests {
         odd.value = Some(bytes::Bytes::from_static(b"\xff\x00"));
         odd.key = None;
         assert_eq!(
-            json(&odd, false).to_string(),
+            json(&odd, false),
             r#"{"topic":"t","partition":3,"offset":42,"timestamp":1700000000000,"key":null,"value":{"hex":"ff00"},"headers":[["a","1"],["b",null]]}"#
         );
     }

@@ -108,9 +108,8 @@ impl DecodedRecord {
         plain.into_iter().chain(self.json(part)).map(str::as_bytes).collect()
     }
 
-    /// The text of `object` with `value_schema`, `value_decoded` or `value_error`, and the same for the key.
-    pub(crate) fn add_to(&self, object: &Value) -> String {
-        let mut text = object.to_string();
+    /// The text of a JSON object, with `value_schema`, `value_decoded` or `value_error`, and the same for the key.
+    pub(crate) fn add_to(&self, mut text: String) -> String {
         for part in [RecordPart::Key, RecordPart::Value] {
             let Some(decoded) = self.part(part) else { continue };
             let name = part.name();

@@ -105,9 +105,10 @@ fn with_records(mut object: Value, found: &FrameRecords) -> String {
     }
     object["records_omitted"] = found.omitted.into();
     let one = |record: &FrameRecord| {
-        record
-            .decoded
-            .add_to(&json!({ "topic": record.topic, "partition": record.partition, "offset": record.offset }))
+        record.decoded.add_to(
+            json!({ "topic": record.topic, "partition": record.partition, "offset": record.offset })
+                .to_string(),
+        )
     };
     let records: Vec<String> = found.records.iter().map(one).collect();
     with_member(object.to_string(), "records", &format!("[{}]", records.join(",")))
