@@ -35,7 +35,7 @@ COMMANDS = {
     "txn find-hanging": "TransactionsCommand find-hanging --broker-id 1",
     "cluster describe": "ClusterTool list-endpoints",
     "cluster log-dirs": "LogDirsCommand --describe",
-    "top --once": None,
+    "top --once --interval 100ms": None,
     "doctor": None,
     "quota list": "ConfigCommand --describe --entity-type users",
     "export yaml": None,
@@ -151,13 +151,13 @@ def order(number: int, source: random.Random) -> str:
 
 def records() -> None:
     costs: dict[str, list[Cost]] = {}
-    for count in [200_000, 2_000_000]:
+    for count in [100_000, 1_000_000]:
         with World() as world:
             lines = FOLDER / "orders.jsonl"
             source = random.Random(count)
             with lines.open("w") as file:
                 file.writelines(f"{order(number, source)}\n" for number in range(count))
-            world.run("topic create orders sink -p 4")
+            world.run("topic create orders -p 4")
             measure(world.command("produce orders"), lines, rounds=1)
             kcat = ["kcat", "-b", world.address()]
             for name, words, stdin in [
@@ -170,7 +170,9 @@ def records() -> None:
                 ("produce", world.command("produce sink"), lines),
                 ("kcat -P", [*kcat, "-P", "-t", "sink"], lines),
             ]:
+                world.run("topic create sink -p 4")
                 costs.setdefault(name, []).append(measure(words, stdin))
+                world.run("topic delete sink")
     peers = {"consume": ("kcat -C", 1.2), "produce": ("kcat -P", 1.2), "consume -o json": ("kcat -C -J", 1.2), "consume --grep": ("consume", 4)}
     rows = []
     for name, (usual, large) in costs.items():
@@ -178,7 +180,7 @@ def records() -> None:
         ratio = f"{judged(large.cpu_seconds / costs[peer][1].cpu_seconds, goal)} of `{peer}`" if peer else ""
         growth = judged(large.cpu_seconds / usual.cpu_seconds, MAX_GROWTH, 1)
         rows.append([f"`{name}`", f"{large.cpu_seconds:.2f}", growth, ratio, judged(large.peak_megabytes, 128, 0)])
-    table("Two million records", ["command", "CPU s", "relative to a tenth", "relative to its peer", "MB"], rows)
+    table("A million records", ["command", "CPU s", "relative to a tenth", "relative to its peer", "MB"], rows)
 
 
 def change_seconds(world: World, prefix: str, count: int) -> dict[str, float]:

@@ -7,6 +7,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import threading
 import time
 import urllib.request
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ FOLDER = HERE.parents[2] / "target/bench/tools"
 OTTLA = os.environ["OTTLA_BINARY"]
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 ROUNDS = 3
+LIMIT_SECONDS = 90
 IDS_PER_TOPIC = 400_000 / 3_000
 GROUPS_OF_WIDE_TOPIC = 30
 TOPICS_PER_GROUP = 10
@@ -40,10 +42,14 @@ def measure(words: list[str], stdin: Path | None = None, rounds: int = ROUNDS) -
         with open(stdin or os.devnull) as source, (FOLDER / "stderr").open("w") as errors:
             begun = time.monotonic()
             process = subprocess.Popen(words, stdin=source, stdout=subprocess.DEVNULL, stderr=errors)
+            watchdog = threading.Timer(LIMIT_SECONDS, process.kill)
+            watchdog.start()
             _, status, usage = os.wait4(process.pid, 0)
+            watchdog.cancel()
         assert status == 0, f"{shlex.join(words)[:200]}: {(FOLDER / 'stderr').read_text()}"
         costs.append((time.monotonic() - begun, usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6))
     seconds, cpu_seconds, peaks = zip(*costs, strict=True)
+    print(f"{min(seconds):6.2f} s  {shlex.join(words)[-100:]}", file=sys.stderr, flush=True)
     return Cost(min(seconds), min(cpu_seconds), max(peaks))
 
 
@@ -102,7 +108,8 @@ class World(contextlib.ExitStack):
         return f"127.0.0.1:{self.far_port if is_far else self.port}"
 
     def command(self, line: str, is_far: bool = False) -> list[str]:
-        return [OTTLA, *shlex.split(line), "-b", self.address(is_far)]
+        console = [f"--http=127.0.0.1:{self.http}"] if line.startswith(("doctor", "top")) else []
+        return [OTTLA, *shlex.split(line), *console, "-b", self.address(is_far)]
 
     def run(self, line: str, text: str = "") -> str:
         return subprocess.run(self.command(line), input=text, text=True, check=True, stdout=subprocess.PIPE).stdout
