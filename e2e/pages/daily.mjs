@@ -62,7 +62,7 @@ async function openAs(page, user, path) {
 }
 
 async function download(page, name) {
-  const [file] = await Promise.all([page.waitForEvent("download"), page.click(`a:text-is("${name}")`)]);
+  const [file] = await Promise.all([page.waitForEvent("download"), page.click(`button:text-is("${name}")`)]);
   return readFileSync(await file.path(), "utf8");
 }
 
