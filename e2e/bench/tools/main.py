@@ -15,6 +15,7 @@ from world import FOLDER, OTTLA, ROUNDS, Cost, World, measure
 
 SIZES = [300, 3_000]
 MAX_GROWTH = 15
+TURNS = 5
 # Each command, and the class below org.apache.kafka.tools that does the same, with its arguments.
 GROUPS_TOOL = "consumer.group.ConsumerGroupCommand"
 COMMANDS = {
@@ -100,14 +101,16 @@ def probe(port: int, pipe: Connection) -> None:
             longest = 0.0
 
 
-def page_cost(world: World, path: str) -> tuple[float, float]:
-    """The least seconds, and the least CPU seconds of the broker."""
-    costs = []
-    for _ in range(ROUNDS):
+def page_costs(worlds: list[World], path: str) -> list[tuple[float, float]]:
+    """For each broker, the least seconds and the least CPU seconds. They take turns, because a machine's speed varies."""
+
+    def load(world: World) -> tuple[float, float]:
         begun, cpu = time.monotonic(), world.broker_cpu_seconds()
         world.page(path)
-        costs.append((time.monotonic() - begun, world.broker_cpu_seconds() - cpu))
-    return min(seconds for seconds, _ in costs), min(cpu for _, cpu in costs if cpu > 0)
+        return time.monotonic() - begun, world.broker_cpu_seconds() - cpu
+
+    rounds = [[load(world) for world in worlds] for _ in range(TURNS)]
+    return [(min(seconds for seconds, _ in own), min(cpu for _, cpu in own if cpu > 0)) for own in zip(*rounds, strict=True)]
 
 
 def acknowledgement_delays(world: World) -> dict[str, float]:
@@ -130,13 +133,12 @@ def acknowledgement_delays(world: World) -> dict[str, float]:
 
 
 def pages() -> None:
-    costs: dict[str, list[tuple[float, float]]] = {path: [] for path in PAGES}
-    for size in SIZES:
-        with World() as world:
+    worlds = [World() for _ in SIZES]
+    with worlds[0], worlds[1]:
+        for world, size in zip(worlds, SIZES, strict=True):
             world.populate(size)
-            for path in PAGES:
-                costs[path].append(page_cost(world, path))
-            delays = acknowledgement_delays(world) if size == SIZES[-1] else {}
+        costs = {path: page_costs(worlds, path) for path in PAGES}
+        delays = acknowledgement_delays(worlds[-1])
     rows = (
         [f"`{path}`", f"{usual[0] * 1000:.0f}", f"{large[0] * 1000:.0f}", judged(large[1] / usual[1], MAX_GROWTH, 1), judged(delays[path] * 1000, 25, 0)]
         for path, (usual, large) in costs.items()
@@ -160,7 +162,7 @@ def records() -> None:
             world.run("topic create orders -p 4")
             measure(world.command("produce orders"), lines, rounds=1)
             kcat = ["kcat", "-b", world.address()]
-            for name, words, stdin in [
+            programs = [
                 ("consume", world.command("consume orders -e"), None),
                 ("kcat -C", [*kcat, "-C", "-e", "-q", "-t", "orders"], None),
                 ("consume --grep", world.command("consume orders -e --grep c-4164"), None),
@@ -169,10 +171,14 @@ def records() -> None:
                 ("kcat -C -J", [*kcat, "-C", "-e", "-q", "-J", "-t", "orders"], None),
                 ("produce", world.command("produce sink"), lines),
                 ("kcat -P", [*kcat, "-P", "-t", "sink"], lines),
-            ]:
+            ]
+            turns: dict[str, list[Cost]] = {}
+            for name, words, stdin in programs * ROUNDS:
                 world.run("topic create sink -p 4")
-                costs.setdefault(name, []).append(measure(words, stdin))
+                turns.setdefault(name, []).append(measure(words, stdin, rounds=1))
                 world.run("topic delete sink")
+            for name, own in turns.items():
+                costs.setdefault(name, []).append(min(own, key=lambda cost: cost.cpu_seconds))
     peers = {"consume": ("kcat -C", 1.2), "produce": ("kcat -P", 1.2), "consume -o json": ("kcat -C -J", 1.2), "consume --grep": ("consume", 4)}
     rows = []
     for name, (usual, large) in costs.items():

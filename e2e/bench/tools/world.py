@@ -108,7 +108,7 @@ class World(contextlib.ExitStack):
         return f"127.0.0.1:{self.far_port if is_far else self.port}"
 
     def command(self, line: str, is_far: bool = False) -> list[str]:
-        console = [f"--http=127.0.0.1:{self.http}"] if line.startswith(("doctor", "top")) else []
+        console = [f"--http=127.0.0.1:{self.http}"] if line.split()[0] in ("doctor", "top") else []
         return [OTTLA, *shlex.split(line), *console, "-b", self.address(is_far)]
 
     def run(self, line: str, text: str = "") -> str:
