@@ -1,5 +1,6 @@
 //! `ottla produce`: sends standard input or files as records.
 
+mod chunk_queue;
 mod console_flags;
 mod input;
 mod json_record;
@@ -16,10 +17,11 @@ use crate::output::progress::Progress;
 use crate::output::terminal::say;
 use crate::signals::stop_signal;
 use bytes::Bytes;
+use chunk_queue::Chunk;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 use console_flags::ConsoleFlags;
-use input::{Chunk, Input, Split};
+use input::{Input, Split};
 use ottla_admin::units::parse_duration_ms;
 use ottla_client::{Client, Compression, Producer, ProducerOptions, Record, RecordMetadata};
 use ottla_wire::ErrorCode;

@@ -1,5 +1,6 @@
 //! Reads standard input or files on a thread of its own, and splits the bytes into one chunk for each record.
 
+use super::chunk_queue::{self, Chunk, ChunkReceiver, ChunkSender};
 use super::json_stream::JsonStream;
 use crate::failure::Failure;
 use crate::output::terminal::say;
@@ -10,13 +11,8 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
-use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc};
 
-/// Reading pauses when the chunks that wait to be sent take this much memory.
-const BYTES_AHEAD: u32 = 8 << 20;
-/// The memory of a chunk besides its content, including that of its record later.
-const CHUNK_OVERHEAD_BYTES: usize = 400;
+const READ_BYTES: usize = 64 << 10;
 /// The default limit of a broker for a whole request. It stops input without delimiters from filling the memory.
 pub(super) const LARGEST_CHUNK_MIB: u64 = 100;
 const BOM: &[u8] = "\u{feff}".as_bytes();
@@ -33,17 +29,6 @@ pub(super) enum Split {
     Json(Bytes),
 }
 
-/// The input of one record.
-pub(super) struct Chunk {
-    pub(super) content: Bytes,
-    /// The name of the file.
-    pub(super) source: Arc<str>,
-    /// Its number within the file, from 1; for JSON, its first line.
-    pub(super) number: u64,
-    /// Its size with the delimiter.
-    pub(super) input_bytes: u64,
-}
-
 pub(super) struct Input {
     /// Empty for standard input.
     files: Vec<PathBuf>,
@@ -52,51 +37,6 @@ pub(super) struct Input {
     is_exact: bool,
     /// None for a pipe or a terminal.
     pub(super) total_bytes: Option<u64>,
-}
-
-/// The chunks that have been read. A failure is the last item.
-pub(super) struct ChunkReceiver {
-    chunks: mpsc::UnboundedReceiver<Result<Chunk, Failure>>,
-    free_bytes: Arc<Semaphore>,
-}
-
-struct ChunkSender {
-    chunks: mpsc::UnboundedSender<Result<Chunk, Failure>>,
-    free_bytes: Arc<Semaphore>,
-    runtime: Handle,
-}
-
-impl Chunk {
-    /// What it counts towards [`BYTES_AHEAD`]. A larger one waits until it is alone.
-    fn weight(&self) -> u32 {
-        u32::try_from(self.content.len() + CHUNK_OVERHEAD_BYTES)
-            .map_or(BYTES_AHEAD, |bytes| bytes.min(BYTES_AHEAD))
-    }
-}
-
-impl ChunkReceiver {
-    /// Waits for a chunk, and adds all that are there. Returns false at the end of the input.
-    pub(super) async fn receive(&mut self, chunks: &mut Vec<Result<Chunk, Failure>>) -> bool {
-        let count = self.chunks.recv_many(chunks, usize::MAX).await;
-        let received = chunks.iter().rev().take(count).flatten();
-        self.free_bytes.add_permits(received.map(|chunk| chunk.weight() as usize).sum());
-        count > 0
-    }
-}
-
-impl Drop for ChunkReceiver {
-    fn drop(&mut self) {
-        self.free_bytes.close();
-    }
-}
-
-impl ChunkSender {
-    /// Blocks until there is room. Returns false if the command has ended.
-    fn send(&self, chunk: Chunk) -> bool {
-        let room = self.free_bytes.try_acquire_many(chunk.weight());
-        let room = room.or_else(|_| self.runtime.block_on(self.free_bytes.acquire_many(chunk.weight())));
-        room.map(|room| room.forget()).is_ok() && self.chunks.send(Ok(chunk)).is_ok()
-    }
 }
 
 impl Input {
@@ -115,17 +55,12 @@ impl Input {
 
     /// Starts to read.
     pub(super) fn spawn(self) -> ChunkReceiver {
-        let (sender, chunks) = mpsc::unbounded_channel();
-        let free_bytes = Arc::new(Semaphore::new(BYTES_AHEAD as usize));
-        let sender =
-            ChunkSender { chunks: sender, free_bytes: Arc::clone(&free_bytes), runtime: Handle::current() };
+        let (sender, receiver) = chunk_queue::open();
         std::thread::spawn(move || {
-            if let Err(failure) = self.read_all(&sender) {
-                // The command may have ended already.
-                let _ = sender.chunks.send(Err(failure));
-            }
+            let result = self.read_all(&sender);
+            sender.finish(result);
         });
-        ChunkReceiver { chunks, free_bytes }
+        receiver
     }
 
     fn read_all(&self, sender: &ChunkSender) -> Result<(), Failure> {
@@ -134,11 +69,12 @@ impl Input {
         }
         self.files.iter().try_for_each(|path| {
             let file = File::open(path).map_err(|error| unreadable(path.display(), &error))?;
-            self.read_one(BufReader::new(file), path.to_string_lossy().into(), sender)
+            self.read_one(file, path.to_string_lossy().into(), sender)
         })
     }
 
-    fn read_one(&self, reader: impl BufRead, source: Arc<str>, sender: &ChunkSender) -> Result<(), Failure> {
+    fn read_one(&self, reader: impl Read, source: Arc<str>, sender: &ChunkSender) -> Result<(), Failure> {
+        let reader = BufReader::with_capacity(READ_BYTES, sender.flushing_before(reader));
         let chunker = |reading| Chunker { source: Arc::clone(&source), split: &self.split, reading, sender };
         if self.is_exact {
             return chunker(Reading::Exact).send_all(reader);
@@ -213,7 +149,8 @@ impl Chunker<'_> {
                 ));
             }
             let chunk = self.chunk(content, number, (LARGEST_CHUNK_MIB << 20) - limited.limit());
-            if !self.sender.send(chunk) || (delimiter_bytes == 0 && json.is_none()) {
+            self.sender.push(chunk);
+            if delimiter_bytes == 0 && json.is_none() {
                 break;
             }
         }
