@@ -5,7 +5,7 @@ use super::registry::Registry;
 use super::yaml::{Declared, Place, Table, declare};
 use crate::admin::schema::file;
 use crate::failure::Failure;
-use crate::registry::client::RegistryClient;
+use crate::registry::client::{RegistryClient, call_all};
 use crate::registry::schemas::{Reference, SchemaBody};
 use crate::registry::subject::{self, Version, VersionName};
 use ottla_types::registry::{Compatibility, SchemaType};
@@ -87,6 +87,36 @@ impl Schema {
         Some(SchemaBody::new(self.language, self.text.clone(), references.collect::<Option<_>>()?))
     }
 
+    /// Fails if the registry would refuse the schema.
+    async fn compare(
+        &self,
+        registry: &Registry<'_>,
+        subject: &str,
+        exists: bool,
+        versions: &BTreeMap<&str, i32>,
+    ) -> Result<Comparison, Failure> {
+        let mut comparison = Comparison { old_level: None, version: None };
+        if self.compatibility.is_some() {
+            let old = registry.compatibility(subject).await?;
+            comparison.old_level = (old != self.compatibility).then_some(old);
+        }
+        // Only its registration can judge a schema whose references or level are new.
+        let Some(body) = self.body(versions) else { return Ok(comparison) };
+        if exists {
+            comparison.version = registry.look_up(subject, &body).await?;
+        }
+        if comparison.version.is_none()
+            && let Some(reasons) = registry.conflicts(subject, &body).await?
+            && comparison.old_level.is_none()
+        {
+            let reasons = reasons.join("; ");
+            return Err(Failure::new(format!(
+                "the schema is not compatible with subject {subject}: {reasons}"
+            )));
+        }
+        Ok(comparison)
+    }
+
     /// The subjects whose declared schemas it uses.
     fn dependencies(&self) -> impl Iterator<Item = &str> {
         let unpinned =
@@ -95,11 +125,20 @@ impl Schema {
     }
 }
 
+type Round<'a> = Vec<(&'a str, &'a Declared<Schema>)>;
+
+/// What the registry has of a declared schema.
+struct Comparison {
+    /// The subject's level, if the declared one differs from it.
+    old_level: Option<Option<Compatibility>>,
+    version: Option<i32>,
+}
+
 #[derive(Default)]
 pub(super) struct SchemaPlan<'a> {
     levels: Vec<(&'a str, Compatibility)>,
-    /// Each follows those that it refers to.
-    registered: Vec<(&'a str, &'a Declared<Schema>)>,
+    /// In rounds. A schema refers only to those of earlier rounds.
+    registered: Vec<Round<'a>>,
     /// The versions of the declared schemas that exist.
     versions: BTreeMap<&'a str, i32>,
     deleted: Vec<String>,
@@ -113,9 +152,14 @@ impl<'a> SchemaPlan<'a> {
     ) -> Result<SchemaPlan<'a>, Failure> {
         let live = BTreeSet::from_iter(registry.subjects().await?);
         let mut plan = SchemaPlan::default();
-        for (subject, schema) in in_order_of_use(declared)? {
-            let compared = plan.compare(registry, subject, schema, live.contains(subject), diff).await;
-            compared.map_err(|failure| schema.place.blame(failure))?;
+        for round in in_order_of_use(declared)? {
+            let (versions, live) = (&plan.versions, &live);
+            let comparisons = round.iter().map(|&(subject, Declared { place, value })| async move {
+                let compared = value.compare(registry, subject, live.contains(subject), versions).await;
+                compared.map_err(|failure| place.blame(failure))
+            });
+            let comparisons = call_all(comparisons).await?;
+            plan.add_round(round, comparisons, live, diff);
         }
         let referenced = BTreeSet::from_iter(
             declared.values().flat_map(|one| &one.value.references).map(|(_, target)| &target.subject),
@@ -132,20 +176,17 @@ impl<'a> SchemaPlan<'a> {
         Ok(plan)
     }
 
-    async fn compare(
+    fn add_round(
         &mut self,
-        registry: &Registry<'_>,
-        subject: &'a str,
-        schema: &'a Declared<Schema>,
-        exists: bool,
+        round: Round<'a>,
+        comparisons: Vec<Comparison>,
+        live: &BTreeSet<String>,
         diff: &mut Diff,
-    ) -> Result<(), Failure> {
-        let object = format!("subject {subject}");
-        let mut keeps_level = true;
-        if let Some(level) = schema.value.compatibility {
-            let old = registry.compatibility(subject).await?;
-            keeps_level = old == Some(level);
-            if !keeps_level {
+    ) {
+        let mut registered = Round::new();
+        for ((subject, schema), Comparison { old_level, version }) in round.into_iter().zip(comparisons) {
+            let object = format!("subject {subject}");
+            if let Some((old, level)) = old_level.zip(schema.value.compatibility) {
                 diff.add(Change::setting(
                     &object,
                     "compatibility",
@@ -154,41 +195,37 @@ impl<'a> SchemaPlan<'a> {
                 ));
                 self.levels.push((subject, level));
             }
-        }
-        // Only its registration can judge a schema whose references or level are new.
-        if let Some(body) = schema.value.body(&self.versions) {
-            if exists && let Some(version) = registry.look_up(subject, &body).await? {
+            if let Some(version) = version {
                 self.versions.insert(subject, version);
-                return Ok(());
+                continue;
             }
-            if let Some(reasons) = registry.conflicts(subject, &body).await?.filter(|_| keeps_level) {
-                return Err(Failure::new(format!(
-                    "the schema is not compatible with {object}: {}",
-                    reasons.join("; ")
-                )));
-            }
+            diff.add(match live.contains(subject) {
+                true => Change::new(Action::Update, object, "a new version"),
+                false => Change::new(Action::Create, object, schema.value.language.name()),
+            });
+            registered.push((subject, schema));
         }
-        diff.add(match exists {
-            true => Change::new(Action::Update, object, "a new version"),
-            false => Change::new(Action::Create, object, schema.value.language.name()),
-        });
-        self.registered.push((subject, schema));
-        Ok(())
+        self.registered.push(registered);
     }
 
     pub(super) async fn create_and_update(&self, registry: &Registry<'_>) -> Result<(), Failure> {
-        for (subject, level) in &self.levels {
-            registry.set_compatibility(subject, *level).await?;
-        }
+        call_all(self.levels.iter().map(|(subject, level)| registry.set_compatibility(subject, *level)))
+            .await?;
         let mut versions = self.versions.clone();
-        for (subject, Declared { place, value }) in &self.registered {
-            let Some(body) = value.body(&versions) else {
-                unreachable!("a schema follows those that it refers to")
-            };
-            versions.insert(
-                subject,
-                registry.register(subject, &body).await.map_err(|failure| place.blame(failure))?,
-            );
+        // A broker that starts from the same files then has the same ids, which suits tests.
+        let at_once = if matches!(registry, Registry::Node(_)) { 1 } else { usize::MAX };
+        for some in self.registered.iter().flat_map(|round| round.chunks(at_once)) {
+            let known = &versions;
+            let registrations = some.iter().map(|&(subject, Declared { place, value })| async move {
+                let Some(body) = value.body(known) else {
+                    unreachable!("a schema follows those that it refers to")
+                };
+                let version =
+                    registry.register(subject, &body).await.map_err(|failure| place.blame(failure))?;
+                Ok::<_, Failure>((subject, version))
+            });
+            let registered = call_all(registrations).await?;
+            versions.extend(registered);
         }
         Ok(())
     }
@@ -197,10 +234,10 @@ impl<'a> SchemaPlan<'a> {
     pub(super) async fn remove(&self, registry: &Registry<'_>) -> Result<(), Failure> {
         let mut remaining = Vec::from_iter(&self.deleted);
         while !remaining.is_empty() {
-            let mut refused = Vec::new();
-            for subject in &remaining {
-                refused.extend(registry.delete(subject).await.err().map(|failure| (*subject, failure)));
-            }
+            let deletions = remaining.iter().map(|&subject| async move {
+                Ok::<_, Failure>(registry.delete(subject).await.err().map(|failure| (subject, failure)))
+            });
+            let mut refused = Vec::from_iter(call_all(deletions).await?.into_iter().flatten());
             if refused.len() == remaining.len() {
                 return Err(refused.swap_remove(0).1);
             }
@@ -210,7 +247,7 @@ impl<'a> SchemaPlan<'a> {
     }
 }
 
-fn in_order_of_use(declared: &DeclaredSchemas) -> Result<Vec<(&str, &Declared<Schema>)>, Failure> {
+fn in_order_of_use(declared: &DeclaredSchemas) -> Result<Vec<Round<'_>>, Failure> {
     let mut waiting = Vec::from_iter(declared.iter().map(|(subject, schema)| (subject.as_str(), schema)));
     let mut ordered = Vec::new();
     let mut placed = BTreeSet::new();
@@ -230,7 +267,7 @@ fn in_order_of_use(declared: &DeclaredSchemas) -> Result<Vec<(&str, &Declared<Sc
                 .remedy(format!("Declare it, or name an existing version, as in {missing}:1.")));
         }
         placed.extend(ready.iter().map(|(subject, _)| *subject));
-        ordered.extend(ready);
+        ordered.push(ready);
     }
     Ok(ordered)
 }
@@ -238,20 +275,20 @@ fn in_order_of_use(declared: &DeclaredSchemas) -> Result<Vec<(&str, &Declared<Sc
 /// The latest schema of each subject.
 pub(super) async fn entries(client: &RegistryClient) -> Result<Vec<Value>, Failure> {
     let registry = Registry::Rest(client);
-    let mut latest = BTreeMap::new();
-    for subject in registry.subjects().await? {
-        let version = client.version(&subject, Version::Latest, false).await?;
-        latest.insert(subject, version);
-    }
+    let subjects = registry.subjects().await?;
+    let versions =
+        call_all(subjects.iter().map(|subject| client.version(subject, Version::Latest, false))).await?;
+    let latest = BTreeMap::from_iter(subjects.into_iter().zip(versions));
+    let levels = call_all(latest.keys().map(|subject| registry.compatibility(subject))).await?;
     let target = |Reference { subject, version, .. }: &Reference| match latest.get(subject) {
         Some(declared) if declared.version == *version => subject.clone(),
         _ => format!("{subject}:{version}"),
     };
     let mut entries = Vec::new();
-    for (subject, version) in &latest {
+    for ((subject, version), level) in latest.iter().zip(levels) {
         let body = &version.body;
         let mut entry = json!({ "subject": subject, "type": body.type_name().to_lowercase() });
-        if let Some(level) = registry.compatibility(subject).await? {
+        if let Some(level) = level {
             entry["compatibility"] = level.name().into();
         }
         if !body.references().is_empty() {

@@ -4,6 +4,7 @@ use super::settings::Login;
 use crate::connection::console::{asks_for_login, root_cause};
 use crate::failure::Failure;
 use crate::output::terminal::say;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use reqwest::header::{ACCEPT, CONTENT_TYPE};
 use reqwest::{Method, Response, StatusCode, Url};
 use serde::de::DeserializeOwned;
@@ -18,6 +19,8 @@ const LARGEST_BODY_MIB: usize = 64;
 /// A longer message of a registry is cut.
 const LONGEST_MESSAGE_CHARS: usize = 4000;
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// Each takes a connection, of which Ottla accepts at least 256.
+const CALLS_AT_ONCE: usize = 64;
 
 /// Values of `error_code`.
 pub(crate) mod code {
@@ -132,6 +135,13 @@ pub(crate) fn if_found<T>(result: Result<T, RegistryError>) -> Result<Option<T>,
         Err(error) if error.is_not_found() => Ok(None),
         result => result.map(Some),
     }
+}
+
+/// The results of the calls, in their order. The REST API takes no lists, so several calls are in flight.
+pub(crate) async fn call_all<T, E>(
+    calls: impl IntoIterator<Item: Future<Output = Result<T, E>>>,
+) -> Result<Vec<T>, E> {
+    stream::iter(calls).buffered(CALLS_AT_ONCE).try_collect().await
 }
 
 impl From<RegistryError> for Failure {

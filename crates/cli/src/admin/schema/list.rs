@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use crate::output::out::Out;
-use crate::registry::client::{RegistryClient, RegistryError, Request};
+use crate::registry::client::{RegistryClient, RegistryError, Request, call_all};
 use crate::registry::schemas::SubjectVersion;
 use crate::registry::subject::{Version, subject};
 use clap::Args;
@@ -57,28 +57,26 @@ impl List {
         }
         // Some registries ignore the prefix. One with a context is not always a prefix of the names.
         let prefix = self.prefix.as_deref().filter(|prefix| !prefix.starts_with(':')).unwrap_or_default();
-        let mut rows = Vec::new();
-        for (name, is_deleted) in names.iter().filter(|(name, _)| name.starts_with(prefix)) {
+        let known = &known;
+        let selected = names.iter().filter(|(name, _)| name.starts_with(prefix));
+        let rows = selected.map(|(name, is_deleted)| async move {
+            if let Some(version) = known.get(name) {
+                return Ok(row(name, Some(version), *is_deleted));
+            }
             let request =
                 Request::get(&["subjects", name, "versions", "latest"]).flag("deleted", *is_deleted);
-            let latest = match known.remove(name) {
-                Some(version) => Some(version),
-                None => client.try_call(request).await?,
-            };
-            rows.push(row(name, latest.as_ref(), *is_deleted));
-        }
-        Ok(rows)
+            Ok(row(name, client.try_call::<SubjectVersion>(request).await?.as_ref(), *is_deleted))
+        });
+        call_all(rows).await
     }
 
     async fn versions(&self, client: &RegistryClient, subject: &str) -> Result<Vec<Value>, RegistryError> {
-        let mut rows = Vec::new();
-        for (number, is_deleted) in
-            self.with_deletion(client, || Request::get(&["subjects", subject, "versions"])).await?
-        {
+        let numbers = self.with_deletion(client, || Request::get(&["subjects", subject, "versions"])).await?;
+        let rows = numbers.into_iter().map(|(number, is_deleted)| async move {
             let version = client.version(subject, Version::Number(number), is_deleted).await?;
-            rows.push(row(subject, Some(&version), is_deleted));
-        }
-        Ok(rows)
+            Ok(row(subject, Some(&version), is_deleted))
+        });
+        call_all(rows).await
     }
 
     /// The items of a list, each with whether it is soft-deleted.

@@ -1,7 +1,7 @@
 //! Copies schemas with their ids and versions, because records name their schemas by id.
 
 use crate::failure::Failure;
-use crate::registry::client::{RegistryClient, Request, if_found};
+use crate::registry::client::{RegistryClient, Request, call_all, if_found};
 use crate::registry::locator::{Locator, Need};
 use crate::registry::schemas::SubjectVersion;
 use crate::registry::subject::Version;
@@ -42,31 +42,41 @@ impl Registries {
             return Err(Failure::new("this cluster has schemas, without which its records cannot be read")
                 .remedy("Name the destination's registry with --to-registry, or add --no-schemas."));
         };
+        let lacking =
+            call_all(subjects.iter().map(|subject| self.missing_versions(destination, subject))).await?;
         // By id, so that a schema follows those that it refers to.
         let mut missing = BTreeMap::new();
-        for subject in &subjects {
-            let copied = versions(destination, subject, true).await?;
-            for number in versions(&self.source, subject, true).await? {
-                let version = self.source.version(subject, Version::Number(number), true).await?;
-                if !copied.contains(&number) {
-                    missing.insert((version.id, subject, number), version);
-                } else if destination.version(subject, Version::Number(number), true).await?.id != version.id
-                {
-                    return Err(Failure::new(format!(
-                        "version {number} of the destination's subject {subject:?} has another id"
-                    ))
-                    .remedy("Use an empty registry."));
-                }
-            }
+        for (subject, versions) in subjects.iter().zip(lacking) {
+            missing.extend(
+                versions.into_iter().map(|version| ((version.id, subject, version.version), version)),
+            );
         }
         for ((_, subject, number), version) in missing {
             let place = format!("the destination's registry refuses version {number} of subject {subject:?}");
             import(destination, subject, &version).await.map_err(|failure| failure.within(&place))?;
         }
-        for subject in &subjects {
-            self.copy_state(destination, subject).await?;
+        call_all(subjects.iter().map(|subject| self.copy_state(destination, subject))).await.map(drop)
+    }
+
+    async fn missing_versions(
+        &self,
+        destination: &RegistryClient,
+        subject: &str,
+    ) -> Result<Vec<SubjectVersion>, Failure> {
+        let copied = versions(destination, subject, true).await?;
+        let mut missing = Vec::new();
+        for number in versions(&self.source, subject, true).await? {
+            let version = self.source.version(subject, Version::Number(number), true).await?;
+            if !copied.contains(&number) {
+                missing.push(version);
+            } else if destination.version(subject, Version::Number(number), true).await?.id != version.id {
+                return Err(Failure::new(format!(
+                    "version {number} of the destination's subject {subject:?} has another id"
+                ))
+                .remedy("Use an empty registry."));
+            }
         }
-        Ok(())
+        Ok(missing)
     }
 
     /// Copies the deletions and the compatibility level of a subject, and ends its import.
