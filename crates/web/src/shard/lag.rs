@@ -97,7 +97,7 @@ impl LagQuery {
     /// Returns the work that it took.
     fn add(&self, all: &mut Vec<GroupLag>, shard: &Shard, group: &GroupListing<'_>) -> usize {
         let id = group.group_id;
-        if !id.contains(&self.id_part) {
+        if !id.contains(&self.id_part) || !self.may_read_topic(shard, group) {
             return group.members;
         }
         let mut topics = topics_of(shard, id);
@@ -115,6 +115,17 @@ impl LagQuery {
         }
         let (offsets, _) = shard.offsets().version(id);
         ENTRIES_PER_GROUP + group.members + offsets + lags.len()
+    }
+
+    /// Rules out most groups without members by one lookup, however many offsets they have.
+    fn may_read_topic(&self, shard: &Shard, group: &GroupListing<'_>) -> bool {
+        let Some(name) = &self.topic else { return true };
+        let Some(topic) = shard.catalog().topic_named(name).map(|topic| topic.id) else { return false };
+        let mut offsets =
+            shard.offsets().fetch_from(group.group_id, Some(TopicPartition { topic, partition: 0 }), false);
+        group.members > 0
+            || offsets.next().is_some_and(|(at, _)| at.topic == topic)
+            || shard.groups().share(group.group_id).is_some()
     }
 }
 
