@@ -1,6 +1,7 @@
 //! What the commands and the pages show of the nodes of a cluster, and of their connections.
 
-use crate::cluster::requests::create;
+use crate::cluster::data_objects::{ALWAYS, start_uploads};
+use crate::cluster::requests::{TOPIC, create, end_offset, produce, produced};
 use crate::cluster::world::{Cluster, Node};
 use ottla_web::{App, Web};
 use serde_json::{Value, json};
@@ -10,14 +11,18 @@ use tokio::task::spawn_blocking;
 
 /// The JSON of a page of a node.
 async fn page(node: &Node, path: &str) -> Value {
+    serde_json::from_str(&download(node, &format!("/api/v1{path}")).await).unwrap()
+}
+
+async fn download(node: &Node, path: &str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let context = Arc::clone(node.server.as_ref().unwrap().context());
     let app = App::new(context, tokio::sync::watch::channel(None).1, address, Vec::new());
     let _web = Web::start(Some(listener), None, app).unwrap();
-    let request = ureq::get(format!("http://{address}/api/v1{path}")).config().proxy(None).build();
+    let request = ureq::get(format!("http://{address}{path}")).config().proxy(None).build();
     let text = spawn_blocking(move || request.call().unwrap().body_mut().read_to_string().unwrap());
-    serde_json::from_str(&text.await.unwrap()).unwrap()
+    text.await.unwrap()
 }
 
 #[tokio::test]
@@ -52,4 +57,26 @@ async fn a_client_of_a_replica_is_not_a_connection_of_the_leader() {
     create(&mut client).await;
     assert_eq!(page(&replica, "/connections").await["total"], 1);
     assert_eq!(page(&leader, "/connections").await["total"], 0);
+}
+
+#[tokio::test]
+async fn every_node_searches_and_exports_the_records_that_any_node_has_stored() {
+    let cluster = Cluster::new(&ALWAYS);
+    let leader = cluster.node().await;
+    let replica = cluster.node().await;
+    let (mut direct, mut uploading) = (leader.connect().await, replica.connect().await);
+    create(&mut direct).await;
+    start_uploads(&replica, &mut uploading).await;
+    for peer in [&mut direct, &mut uploading] {
+        produced(&peer.call(&produce(1000), 9).await).unwrap();
+    }
+    let end = end_offset(&mut uploading).await;
+    for node in [&leader, &replica] {
+        let query = format!("?value={}", "01".repeat(100));
+        let found = page(node, &format!("/topics/{TOPIC}/messages{query}")).await;
+        let offsets = Vec::from_iter(found["records"].as_array().unwrap().iter().map(|row| &row["offset"]));
+        assert_eq!(offsets, [end - 1, end - 2]);
+        assert_eq!(download(node, &format!("/topics/{TOPIC}/export{query}")).await.lines().count(), 2);
+        assert_eq!(download(node, &format!("/topics/{TOPIC}/export")).await.lines().count() as i64, end);
+    }
 }
