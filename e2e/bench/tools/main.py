@@ -6,12 +6,12 @@ import random
 import shlex
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from multiprocessing.connection import Connection
 
 import frames
 from harness.packages import KAFKA_VERSION, SLF4J_1_BINDING, java, maven
-from world import FOLDER, OTTLA, ROUNDS, Cost, World, measure
+from world import FOLDER, OTTLA, ROUNDS, Cost, World, measure, subject
 
 SIZES = [300, 3_000]
 MAX_GROWTH = 15
@@ -38,14 +38,31 @@ COMMANDS = {
     "cluster log-dirs": "LogDirsCommand --describe",
     "top --once --interval 100ms": None,
     "doctor": None,
-    "quota list": "ConfigCommand --describe --entity-type users",
+    "topic config t0": "ConfigCommand --describe --topic t0",
+    "txn describe id-0": "TransactionsCommand describe --transactional-id id-0",
+    "txn producers wide": None,
+    "cluster nodes": None,
+    "cluster connections": None,
+    "cluster config": "ConfigCommand --describe --broker 1",
+    "outbox list": None,
+    "health": None,
+    "schema list": None,
+    "schema show t0-value": None,
     "export yaml": None,
+    f"apply {FOLDER / 'declarations.yaml'} --dry-run": None,
 }
+ACCESS_COMMANDS = {
+    "user list": "ConfigCommand --describe --entity-type users",
+    "quota list": "ConfigCommand --describe --entity-type users",
+    "acl list": "AclCommand --list",
+    "acl explain --principal User:user0 --operation read --topic user0": None,
+}
+AUTHORIZER = ("--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "--set=super.users=User:ANONYMOUS")
 PAGES = [
     "/", "/topics", "/topics/t0", "/topics/wide", "/topics/wide/config", "/topics/wide/messages", "/topics/wide/0",
     "/topics/wide/messages?value=absent", "/topics/wide/export?format=xlsx", "/groups", "/groups?sort=lag", "/group?id=g0",
     "/group?id=all", "/group-configs", "/transactions", "/transactions?q=99", "/transaction?id=id-0", "/findings", "/history",
-    "/schemas", "/config", "/users", "/acls", "/quotas", "/connections", "/clients", "/nodes", "/outboxes", "/frames",
+    "/schemas", "/schema?subject=t0-value", "/topics/t0/0/0", "/log-levels", "/config", "/users", "/acls", "/quotas", "/connections", "/clients", "/nodes", "/outboxes", "/frames",
     "/actions/reset-offsets?group=all", "/actions/delete-topic?topic=wide", "/api/v1/groups", "/api/v1/transactions", "/metrics",
 ]
 
@@ -62,15 +79,23 @@ def judged(value: float, goal: float, digits: int = 2) -> str:
 
 
 def commands() -> None:
+    reading("Reading commands", COMMANDS, World.populate, ())
+
+
+def access() -> None:
+    reading("Users, ACLs and quotas", ACCESS_COMMANDS, World.populate_access, AUTHORIZER)
+
+
+def reading(title: str, tools: dict[str, str | None], populate: Callable[[World, int], None], flags: tuple[str, ...]) -> None:
     class_path = maven("kafka-tools", [f"org.apache.kafka:kafka-tools:{KAFKA_VERSION}", SLF4J_1_BINDING])
-    near: dict[str, list[Cost]] = {line: [] for line in COMMANDS}
+    near: dict[str, list[Cost]] = {line: [] for line in tools}
     far: dict[str, list[str]] = {}
     for size in SIZES:
-        with World(distance_ms=10) as world:
-            world.populate(size)
-            for line in COMMANDS:
+        with World(distance_ms=10, flags=("--memory", *flags)) as world:
+            populate(world, size)
+            for line in tools:
                 near[line].append(measure(world.command(line)))
-            for line, tool in COMMANDS.items() if size == SIZES[0] else []:
+            for line, tool in tools.items() if size == SIZES[0] else []:
                 seconds = measure(world.command(line, is_far=True)).seconds
                 far[line] = [judged(seconds, 1), "", ""]
                 if tool:
@@ -80,10 +105,10 @@ def commands() -> None:
                     peer = measure(java(class_path, f"org.apache.kafka.tools.{name}", *arguments), rounds=1).seconds
                     far[line][1:] = [f"{peer:.1f}", judged(seconds / peer, 0.5)]
     rows = (
-        [f"`{line}`", *far[line], f"{usual.cpu_seconds:.3f}", judged(large.cpu_seconds / usual.cpu_seconds, MAX_GROWTH, 1)]
+        [f"`{line.replace(f'{FOLDER}/', '')}`", *far[line], f"{usual.cpu_seconds:.3f}", judged(large.cpu_seconds / usual.cpu_seconds, MAX_GROWTH, 1)]
         for line, (usual, large) in near.items()
     )
-    table("Reading commands", ["command", "s at 10 ms", "Kafka's tool", "ratio", "CPU s", "CPU at ten times the size"], rows)
+    table(title, ["command", "s at 10 ms", "Kafka's tool", "ratio", "CPU s", "CPU at ten times the size"], rows)
 
 
 def probe(port: int, pipe: Connection) -> None:
@@ -113,6 +138,12 @@ def page_costs(worlds: list[World], path: str) -> list[tuple[float, float]]:
     return [(min(seconds for seconds, _ in own), min(cpu for _, cpu in own if cpu > 0)) for own in zip(*rounds, strict=True)]
 
 
+def far_seconds(world: World, path: str) -> float:
+    begun = time.monotonic()
+    world.page(path, is_far=True)
+    return time.monotonic() - begun
+
+
 def acknowledgement_delays(world: World) -> dict[str, float]:
     """For each page, the median of several loads, each with its longest wait."""
     pipe, other_end = multiprocessing.Pipe()
@@ -133,17 +164,23 @@ def acknowledgement_delays(world: World) -> dict[str, float]:
 
 
 def pages() -> None:
-    worlds = [World() for _ in SIZES]
+    worlds = [World(distance_ms=10) for _ in SIZES]
     with worlds[0], worlds[1]:
         for world, size in zip(worlds, SIZES, strict=True):
             world.populate(size)
         costs = {path: page_costs(worlds, path) for path in PAGES}
+        far = {path: far_seconds(worlds[0], path) for path in PAGES}
         delays = acknowledgement_delays(worlds[-1])
     rows = (
-        [f"`{path}`", f"{usual[0] * 1000:.0f}", f"{large[0] * 1000:.0f}", judged(large[1] / usual[1], MAX_GROWTH, 1), judged(delays[path] * 1000, 25, 0)]
+        [
+            f"`{path}`",
+            *(f"{seconds * 1000:.0f}" for seconds in [usual[0], far[path], large[0]]),
+            judged(large[1] / usual[1], MAX_GROWTH, 1),
+            judged(delays[path] * 1000, 25, 0),
+        ]
         for path, (usual, large) in costs.items()
     )
-    table("Pages", ["page", "ms", "ms at ten times the size", "its CPU", "its delay of an acknowledgement, ms"], rows)
+    table("Pages", ["page", "ms", "ms at 10 ms", "ms at ten times the size", "its CPU", "its delay of an acknowledgement, ms"], rows)
 
 
 def order(number: int, source: random.Random) -> str:
@@ -189,6 +226,30 @@ def records() -> None:
     table("A million records", ["command", "CPU s", "relative to a tenth", "relative to its peer", "MB"], rows)
 
 
+def storage() -> None:
+    lines = {
+        "erase": "erase orders --key 7 --dry-run",
+        "backup": "backup {0}/backup --data {0}/data",
+        "restore": "restore {0}/backup {0}/restored",
+        "log verify": "log verify {0}/restored",
+        "log dump": "log dump {0}/restored",
+        "log salvage": "log salvage {0}/restored --to {0}/salvaged",
+    }
+    costs: dict[str, list[Cost]] = {name: [] for name in lines}
+    for count in [100_000, 1_000_000]:
+        with World(flags=(f"--data={FOLDER / 'data'}",)) as world:
+            source = random.Random(count)
+            world.run("topic create orders -p 4 -c cleanup.policy=compact")
+            world.run("produce orders -K :", "".join(f"{number}:{order(number, source)}\n" for number in range(count)))
+            for name, line in lines.items():
+                costs[name].append(measure(world.command(line.format(FOLDER)), rounds=1))
+    rows = (
+        [f"`{name}`", f"{large.seconds:.2f}", f"{large.cpu_seconds:.2f}", judged(large.cpu_seconds / usual.cpu_seconds, MAX_GROWTH, 1)]
+        for name, (usual, large) in costs.items()
+    )
+    table("A data directory with a million records", ["command", "s", "CPU s", "relative to a tenth"], rows)
+
+
 def change_seconds(world: World, prefix: str, count: int) -> dict[str, float]:
     names = [f"{prefix}{number}" for number in range(count)]
     seconds = {}
@@ -211,6 +272,9 @@ def change_seconds(world: World, prefix: str, count: int) -> dict[str, float]:
     time_once("topic delete-records", f"{' '.join(names)} --before end")
     time_once("topic delete", " ".join(names))
     time_once("apply", str(FOLDER / "input"), [{"topics": [{"name": name, "partitions": 1} for name in names]}])
+    seconds["apply of topics"] = seconds.pop("apply")
+    time_once("apply", str(FOLDER / "input"), [{"schemas": [subject(name) for name in names]}])
+    seconds["apply of subjects"] = seconds.pop("apply")
     return seconds
 
 
@@ -226,7 +290,7 @@ def changes() -> None:
 
 
 if __name__ == "__main__":
-    parts = {part.__name__: part for part in [commands, pages, records, changes]}
+    parts = {part.__name__: part for part in [commands, access, pages, records, storage, changes]}
     print(f"# {OTTLA}")
     for part in [parts[name] for name in sys.argv[1:] or parts]:
         part()

@@ -53,15 +53,20 @@ def measure(words: list[str], stdin: Path | None = None, rounds: int = ROUNDS) -
     return Cost(min(seconds), min(cpu_seconds), max(peaks))
 
 
+def subject(topic: str) -> dict[str, str]:
+    schema = {"type": "record", "name": f"Of_{topic.replace('-', '_')}", "fields": [{"name": "total", "type": "long"}]}
+    return {"subject": f"{topic}-value", "type": "avro", "schema": json.dumps(schema)}
+
+
 class World(contextlib.ExitStack):
     """One broker, by default in memory. Leaving the context ends its processes."""
 
-    def __init__(self, distance_ms: int = 0, store_distance_ms: int | None = None) -> None:
+    def __init__(self, distance_ms: int = 0, store_distance_ms: int | None = None, flags: tuple[str, ...] = ("--memory",)) -> None:
         super().__init__()
         shutil.rmtree(FOLDER, ignore_errors=True)
         FOLDER.mkdir(parents=True)
-        self.distance_ms, self.store_distance_ms = distance_ms, store_distance_ms
-        self.port, self.http, self.far_listener, self.far_port = (free_port() for _ in range(4))
+        self.distance_ms, self.store_distance_ms, self.flags = distance_ms, store_distance_ms, flags
+        self.port, self.http, self.far_listener, self.far_port, self.far_http = (free_port() for _ in range(5))
 
     def __enter__(self) -> "World":
         with contextlib.ExitStack() as cleanup:
@@ -76,7 +81,7 @@ class World(contextlib.ExitStack):
             f"advertised.listeners=NEAR://127.0.0.1:{self.port},FAR://127.0.0.1:{self.far_port}",
             "listener.security.protocol.map=NEAR:PLAINTEXT,FAR:PLAINTEXT",
         ]
-        storage, environment = ["--memory"], {}
+        storage, environment = list(self.flags), {}
         if self.store_distance_ms is not None:
             store, endpoint = free_port(), free_port()
             script = HERE.parents[1] / "bucket/store"
@@ -88,6 +93,7 @@ class World(contextlib.ExitStack):
         flags = [*storage, f"--http=127.0.0.1:{self.http}", *(f"--set={setting}" for setting in settings)]
         self.broker = self.spawn(self.port, [OTTLA, "serve", *flags], environment)
         self.relay(self.far_port, self.far_listener, self.distance_ms)
+        self.relay(self.far_http, self.http, self.distance_ms)
         self.run("topic list")
 
     def spawn(self, port: int, words: list[Any], environment: dict[str, str] | None = None) -> subprocess.Popen[bytes]:
@@ -108,14 +114,18 @@ class World(contextlib.ExitStack):
         return f"127.0.0.1:{self.far_port if is_far else self.port}"
 
     def command(self, line: str, is_far: bool = False) -> list[str]:
-        console = [f"--http=127.0.0.1:{self.http}"] if line.split()[0] in ("doctor", "top") else []
-        return [OTTLA, *shlex.split(line), *console, "-b", self.address(is_far)]
+        console = f"127.0.0.1:{self.far_http if is_far else self.http}"
+        return ["env", f"OTTLA_HTTP={console}", f"OTTLA_BOOTSTRAP_SERVER={self.address(is_far)}", OTTLA, *shlex.split(line)]
+
+    def apply(self, declarations: dict[str, list[Any]]) -> None:
+        (FOLDER / "declarations.yaml").write_text(json.dumps(declarations))
+        self.run(f"apply {FOLDER / 'declarations.yaml'}")
 
     def run(self, line: str, text: str = "") -> str:
         return subprocess.run(self.command(line), input=text, text=True, check=True, stdout=subprocess.PIPE).stdout
 
-    def page(self, path: str) -> bytes:
-        body: bytes = HTTP.open(f"http://127.0.0.1:{self.http}{path}", timeout=120).read()
+    def page(self, path: str, is_far: bool = False) -> bytes:
+        body: bytes = HTTP.open(f"http://127.0.0.1:{self.far_http if is_far else self.http}{path}", timeout=120).read()
         return body
 
     def broker_cpu_seconds(self) -> float:
@@ -123,7 +133,7 @@ class World(contextlib.ExitStack):
         return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1e9
 
     def populate(self, size: int) -> None:
-        """Adds `size` topics with two records each and as many groups, and the topic `wide` with as many partitions."""
+        """Adds `size` topics with two records each and as many groups and subjects, and the topic `wide` with as many partitions."""
         topics = [f"t{number}" for number in range(size)]
         ids = round(size * IDS_PER_TOPIC)
         self.run(f"topic create {' '.join(topics)} probe -p 1")
@@ -137,5 +147,16 @@ class World(contextlib.ExitStack):
             connection.send([frames.commit(f"g{number}", own + ["wide"] * (number < GROUPS_OF_WIDE_TOPIC))])
         connection.send([frames.commit("all", topics)])
         connection.send(frames.init_producer(f"id-{number}") for number in range(ids))
+        self.apply({"schemas": [subject(topic) for topic in topics]})
         totals = json.loads(self.page("/api/v1/"))["state"]
         assert (totals["records"], totals["groups"], totals["transactional_ids"]) == (4 * size, size + 1, ids), totals
+
+    def populate_access(self, size: int) -> None:
+        """Adds `size` users, each with a quota and the ACLs of a consumer."""
+        names = [f"user{number}" for number in range(size)]
+        (FOLDER / "password").write_text("secret")
+        self.apply({
+            "users": [{"name": name, "password_file": "password"} for name in names],
+            "acls": [{"principal": f"User:{name}", "consumer": True, "topics": [name], "groups": [name]} for name in names],
+            "quotas": [{"user": name, "limits": {"consumer_byte_rate": "10MiB"}} for name in names],
+        })
