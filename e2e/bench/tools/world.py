@@ -115,7 +115,8 @@ class World(contextlib.ExitStack):
 
     def command(self, line: str, is_far: bool = False) -> list[str]:
         console = f"127.0.0.1:{self.far_http if is_far else self.http}"
-        return ["env", f"OTTLA_HTTP={console}", f"OTTLA_BOOTSTRAP_SERVER={self.address(is_far)}", OTTLA, *shlex.split(line)]
+        words = shlex.split(line.replace("CONSOLE", console))
+        return ["env", f"OTTLA_HTTP={console}", f"OTTLA_BOOTSTRAP_SERVER={self.address(is_far)}", OTTLA, *words]
 
     def apply(self, declarations: dict[str, list[Any]]) -> None:
         (FOLDER / "declarations.yaml").write_text(json.dumps(declarations))
