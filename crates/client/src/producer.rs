@@ -228,38 +228,41 @@ impl Producer {
     fn batches(
         &mut self,
         topic: &Topic,
-        records: Vec<(Option<i32>, Record)>,
+        mut records: Vec<(Option<i32>, Record)>,
     ) -> Result<Vec<VecDeque<Outgoing>>, ClientError> {
         let count = topic.partitions.len() as i32;
         self.spread = self.spread.wrapping_add(1);
         let turn = (self.spread % topic.partitions.len().max(1)) as i32;
         let now = now();
-        let mut chosen: BTreeMap<i32, Vec<(usize, Record)>> = BTreeMap::new();
-        for (place, (partition, mut record)) in records.into_iter().enumerate() {
+        let mut chosen: BTreeMap<i32, Vec<usize>> = BTreeMap::new();
+        for (place, (partition, record)) in records.iter_mut().enumerate() {
             record.timestamp.get_or_insert(now);
             let by_key = || record.key.as_ref().map_or(turn, |key| murmur::partition_of(key, count));
-            chosen.entry(partition.unwrap_or_else(by_key)).or_default().push((place, record));
+            chosen.entry(partition.unwrap_or_else(by_key)).or_default().push(place);
         }
         chosen.keys().try_for_each(|partition| topic.leader(*partition).map(drop))?;
-        chosen.into_iter().map(|(partition, records)| self.cut(&topic.name, partition, records)).collect()
+        chosen.iter().map(|(partition, places)| self.cut(&topic.name, *partition, &records, places)).collect()
     }
 
-    /// Divides one partition's records into batches.
+    /// Divides the records at `places`, which belong to one partition, into batches.
     fn cut(
         &mut self,
         topic: &str,
         partition: i32,
-        records: Vec<(usize, Record)>,
+        records: &[(Option<i32>, Record)],
+        mut places: &[usize],
     ) -> Result<VecDeque<Outgoing>, ClientError> {
         let mut queue = VecDeque::new();
-        let mut records = records.into_iter().peekable();
-        while let Some(first) = records.next() {
-            let mut size = first.1.size();
-            let mut batch = vec![first];
-            while let Some(next) = records.next_if(|(_, next)| size + next.size() <= BATCH_BYTES) {
-                size += next.1.size();
-                batch.push(next);
-            }
+        let record = |place: &usize| &records[*place].1;
+        while !places.is_empty() {
+            let mut size = 0;
+            let fitting = places.iter().take_while(|place| {
+                size += record(place).size();
+                size <= BATCH_BYTES
+            });
+            // A larger record has a batch to itself.
+            let (batch, rest) = places.split_at(fitting.count().max(1));
+            places = rest;
             let sequence = self.sequences.entry((topic.to_owned(), partition)).or_default();
             let head = BatchHead {
                 producer_id: self.id,
@@ -269,9 +272,9 @@ impl Producer {
                 compression: self.options.compression,
             };
             *sequence = sequence_after(*sequence, batch.len() as i32);
-            let (places, records): (Vec<usize>, Vec<Record>) = batch.into_iter().unzip();
+            let bytes = encode_batch(&head, batch.iter().map(record))?;
             let at = TopicPartition::new(topic, partition);
-            queue.push_back(Outgoing { at, bytes: encode_batch(&head, &records)?, records: places });
+            queue.push_back(Outgoing { at, bytes, records: batch.to_vec() });
         }
         Ok(queue)
     }

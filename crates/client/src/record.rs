@@ -76,7 +76,10 @@ pub(crate) struct BatchHead {
 }
 
 /// Makes one batch of records that have their timestamps.
-pub(crate) fn encode_batch(head: &BatchHead, records: &[Record]) -> Result<Bytes, ClientError> {
+pub(crate) fn encode_batch<'a>(
+    head: &BatchHead,
+    records: impl IntoIterator<Item = &'a Record>,
+) -> Result<Bytes, ClientError> {
     let mut builder = BatchBuilder::new(head.compression)
         .producer(head.producer_id.0, head.producer_epoch.0, head.base_sequence)
         .transactional(head.transactional);

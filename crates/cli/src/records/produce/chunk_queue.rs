@@ -19,7 +19,7 @@ const CHUNK_OVERHEAD_BYTES: usize = 400;
 pub(super) struct Chunk {
     pub(super) content: Bytes,
     /// The name of the file.
-    pub(super) source: Arc<str>,
+    pub(super) source: &'static str,
     /// Its number within the file, from 1; for JSON, its first line.
     pub(super) number: u64,
     /// Its size with the delimiter.

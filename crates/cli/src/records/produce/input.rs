@@ -4,15 +4,17 @@ use super::chunk_queue::{self, Chunk, ChunkReceiver, ChunkSender};
 use super::json_stream::JsonStream;
 use crate::failure::Failure;
 use crate::output::terminal::say;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use ottla_text::Utf8Reader;
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
+use std::mem;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 const READ_BYTES: usize = 64 << 10;
+/// A larger record would leave too much of a shared block unused.
+const LARGEST_SHARING_BYTES: usize = READ_BYTES / 8;
 /// The default limit of a broker for a whole request. It stops input without delimiters from filling the memory.
 pub(super) const LARGEST_CHUNK_MIB: u64 = 100;
 const BOM: &[u8] = "\u{feff}".as_bytes();
@@ -65,21 +67,22 @@ impl Input {
 
     fn read_all(&self, sender: &ChunkSender) -> Result<(), Failure> {
         if self.files.is_empty() {
-            return self.read_one(io::stdin().lock(), "standard input".into(), sender);
+            return self.read_one(io::stdin().lock(), "standard input", sender);
         }
         self.files.iter().try_for_each(|path| {
             let file = File::open(path).map_err(|error| unreadable(path.display(), &error))?;
-            self.read_one(file, path.to_string_lossy().into(), sender)
+            // Every chunk has the name, and counting its references between threads would be slow.
+            self.read_one(file, path.display().to_string().leak(), sender)
         })
     }
 
-    fn read_one(&self, reader: impl Read, source: Arc<str>, sender: &ChunkSender) -> Result<(), Failure> {
+    fn read_one(&self, reader: impl Read, source: &'static str, sender: &ChunkSender) -> Result<(), Failure> {
         let reader = BufReader::with_capacity(READ_BYTES, sender.flushing_before(reader));
-        let chunker = |reading| Chunker { source: Arc::clone(&source), split: &self.split, reading, sender };
+        let chunker = |reading| Chunker { source, split: &self.split, reading, sender };
         if self.is_exact {
             return chunker(Reading::Exact).send_all(reader);
         }
-        let reader = Utf8Reader::new(reader).map_err(|error| unreadable(&source, &error))?;
+        let reader = Utf8Reader::new(reader).map_err(|error| unreadable(source, &error))?;
         let reading = match reader.converts() {
             Some(encoding) => {
                 say(format!(
@@ -108,7 +111,7 @@ enum Reading {
 
 /// Splits one file.
 struct Chunker<'a> {
-    source: Arc<str>,
+    source: &'static str,
     split: &'a Split,
     reading: Reading,
     sender: &'a ChunkSender,
@@ -116,13 +119,13 @@ struct Chunker<'a> {
 
 impl Chunker<'_> {
     fn send_all(&self, mut reader: impl BufRead) -> Result<(), Failure> {
-        let source = &self.source;
+        let source = self.source;
         let mut json = match self.split {
             Split::Json(delimiter) => Some(JsonStream::new(delimiter)),
             _ => None,
         };
+        let (mut content, mut block) = (Vec::new(), BytesMut::new());
         for number in 1.. {
-            let mut content = Vec::new();
             let mut limited = reader.by_ref().take(LARGEST_CHUNK_MIB << 20);
             let delimiter_bytes = match &mut json {
                 Some(json) => json.read(&mut limited, &mut content).map(|()| 0),
@@ -148,8 +151,8 @@ impl Chunker<'_> {
                     "Save the text as UTF-8 with \\n after each line; if it is not text, add --exact.",
                 ));
             }
-            let chunk = self.chunk(content, number, (LARGEST_CHUNK_MIB << 20) - limited.limit());
-            self.sender.push(chunk);
+            let read_bytes = (LARGEST_CHUNK_MIB << 20) - limited.limit();
+            self.sender.push(self.chunk(take_content(&mut content, &mut block), number, read_bytes));
             if delimiter_bytes == 0 && json.is_none() {
                 break;
             }
@@ -173,16 +176,28 @@ impl Chunker<'_> {
         }
     }
 
-    fn chunk(&self, content: Vec<u8>, number: u64, read_bytes: u64) -> Chunk {
-        let mut content = Bytes::from(content);
+    fn chunk(&self, mut content: Bytes, number: u64, read_bytes: u64) -> Chunk {
         // Concatenated files have a byte order mark each.
         if matches!(self.reading, Reading::Marked | Reading::Converted) && content.starts_with(BOM) {
             content = content.slice(BOM.len()..);
         }
         // This is exact for ASCII, and serves only to show progress.
         let input_bytes = if self.reading == Reading::Converted { 2 * read_bytes } else { read_bytes };
-        Chunk { content, source: Arc::clone(&self.source), number, input_bytes }
+        Chunk { content, source: self.source, number, input_bytes }
     }
+}
+
+/// Empties `content`. Small records share a block, because an allocation costs as much as sending one of them.
+fn take_content(content: &mut Vec<u8>, block: &mut BytesMut) -> Bytes {
+    if content.len() > LARGEST_SHARING_BYTES {
+        return mem::take(content).into();
+    }
+    if block.capacity() < content.len() {
+        *block = BytesMut::with_capacity(READ_BYTES);
+    }
+    block.extend_from_slice(content);
+    content.clear();
+    block.split().freeze()
 }
 
 impl Split {
