@@ -22,6 +22,11 @@ struct FoundVersion {
     version: i32,
 }
 
+#[derive(Deserialize)]
+struct Registered {
+    version: Option<i32>,
+}
+
 impl Registry<'_> {
     pub(super) async fn subjects(&self) -> Result<Vec<String>, Failure> {
         match self {
@@ -68,8 +73,10 @@ impl Registry<'_> {
             Registry::Rest(client) => {
                 let request =
                     Request::new(Method::POST, &["subjects", subject, "versions"]).body(&body.to_json());
-                client.call::<IgnoredAny>(request).await?;
                 // Older registries answer a registration only with the id.
+                if let Registered { version: Some(version @ 1..) } = client.call(request).await? {
+                    return Ok(version);
+                }
                 let version = self.look_up(subject, body).await?;
                 version
                     .ok_or_else(|| Failure::new("the registry does not find the schema that it has accepted"))

@@ -20,7 +20,7 @@ const LARGEST_BODY_MIB: usize = 64;
 const LONGEST_MESSAGE_CHARS: usize = 4000;
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Each takes a connection, of which Ottla accepts at least 256.
-const CALLS_AT_ONCE: usize = 64;
+const CALLS_AT_ONCE: usize = 128;
 
 /// Values of `error_code`.
 pub(crate) mod code {
