@@ -1,8 +1,10 @@
 # Builds the packages of a tag, and attaches them to a draft of a release. It publishes nothing.
+# A manual run on a branch is a rehearsal, which keeps the packages as artifacts.
 name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 permissions:
   contents: read
 jobs:
@@ -26,6 +28,7 @@ jobs:
           mkdir packages
           cp target/ottla-*.tar.gz* packages
       - name: Compare the version with the tag
+        if: github.ref_type == 'tag'
         run: test "$(target/dist/ottla -V)" = "ottla ${GITHUB_REF_NAME#v}"
       - name: Build the Debian package
         run: packaging/tool cargo-deb -p ottla --no-build --no-strip --compress-type gzip --output packages/
@@ -34,13 +37,16 @@ jobs:
           packaging/wheel packages
           python -m pip install packages/*.whl pytest -r e2e/clients/confluent-kafka/requirements.txt
           python -m pytest integrations/python
-      - name: Build and test the image
+      - name: Build and test the images
         run: |
-          OTTLA_BUILD_COMMIT=$(git rev-parse --short=8 HEAD) docker compose up --wait
+          version=$(target/dist/ottla -V | cut -d' ' -f2)
+          packaging/image-files
+          docker build --build-context files=target/image --tag ottla --tag "ottla:$version" .
+          docker build --build-context files=target/image --target testcontainers --tag ottla-testcontainers:8.0.0 .
+          docker compose up --wait --no-build --pull never
           target/dist/ottla demo
           docker compose down --volumes
-          docker tag ottla "ottla:${GITHUB_REF_NAME#v}"
-          docker save "ottla:${GITHUB_REF_NAME#v}" | gzip >"packages/ottla-${GITHUB_REF_NAME#v}-$(uname -m)-image.tar.gz"
+          docker save "ottla:$version" ottla-testcontainers:8.0.0 | gzip >"packages/ottla-$version-$(uname -m)-image.tar.gz"
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.runner }}
@@ -48,6 +54,7 @@ jobs:
           if-no-files-found: error
 
   draft:
+    if: github.ref_type == 'tag'
     needs: packages
     runs-on: ubuntu-24.04
     timeout-minutes: 15

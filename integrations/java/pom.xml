@@ -3,7 +3,7 @@
   <groupId>ottla</groupId>
   <artifactId>ottla-junit</artifactId>
   <version>0.1.1</version>
-  <description>Ottla in tests: a JUnit extension, and a class for Testcontainers</description>
+  <description>Ottla in tests: a JUnit extension</description>
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -13,12 +13,6 @@
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
       <version>6.1.3</version>
-      <scope>provided</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.testcontainers</groupId>
-      <artifactId>testcontainers</artifactId>
-      <version>2.0.5</version>
       <scope>provided</scope>
     </dependency>
     <dependency>

@@ -18,7 +18,6 @@ import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 class OttlaTest {
@@ -58,16 +57,6 @@ class OttlaTest {
         }
         ottla.assertNoWarnings();
         assertTrue(assertThrows(AssertionError.class, ottla::assertNoFindings).getMessage().contains("isolation.level=read_committed"));
-    }
-
-    @Test
-    @EnabledIfEnvironmentVariable(named = "OTTLA_IMAGE", matches = ".+", disabledReason = "needs Docker and the image")
-    void aContainerServes() throws Exception {
-        try (var container = new OttlaContainer(System.getenv("OTTLA_IMAGE"))) {
-            container.start();
-            assertEquals(0, produce(container.bootstrap(), 0));
-            assertEquals("[]", subjects(container.registryUrl()));
-        }
     }
 
     private static String subjects(String registryUrl) throws Exception {
