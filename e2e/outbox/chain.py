@@ -2,6 +2,7 @@
 the broker's directory is destroyed and restored from its archive. Each order must end up with exactly one invoice."""
 
 import argparse
+import math
 import random
 import sys
 import threading
@@ -9,7 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from postgres import PASSWORD
-from processes import PATIENCE, ROOT, wait_until
+from processes import PATIENCE, ROOT, kill, wait_until
 from world import TOPIC, World
 
 ORDER = """
@@ -20,18 +21,23 @@ MISSING = "SELECT count(*) FROM orders WHERE NOT EXISTS (SELECT FROM applied WHE
 DOUBLED = "SELECT count(*) - count(DISTINCT value) FROM applied"
 
 
-def place_orders(world, is_done):
+def place_orders(world, is_done, interval_seconds=0.02):
     with world.db.connect(autocommit=True) as connection:
-        while not is_done.wait(0.02):
+        while not is_done.wait(interval_seconds):
             connection.execute(ORDER)
 
 
-def supervise(world, name, is_done):
+def supervise(world, name, is_done, mean_lifetime_seconds=None):
+    """Restarts a service whenever it ends. With a lifetime, it also kills the service at random times."""
     command = [sys.executable, ROOT / "e2e/outbox/chain_services.py", name, world.bootstrap, world.db.url()]
     process = None
     while not is_done.wait(0.1):
         if process is None or process.poll() is not None:
             process = world.spawn(name, command, env={"PGPASSWORD": PASSWORD})
+            lifetime = random.uniform(0.5, 1.5) * mean_lifetime_seconds if mean_lifetime_seconds else math.inf
+            deadline = time.monotonic() + lifetime
+        elif time.monotonic() > deadline:
+            kill(process)
     if process:
         process.terminate()
         process.wait(PATIENCE)
