@@ -1,5 +1,7 @@
 //! An archive that is added to an existing data directory. The simulator kills the broker at every step.
 
+use crate::compatibility::files::{Files, pack, read_folder, unpack};
+use crate::compatibility::here;
 use crate::storage::world::{Serving, World, wait_until};
 use ottla_test_support::s3::Response;
 use std::collections::BTreeSet;
@@ -10,6 +12,8 @@ const BUCKET: &str = "s3://events/s";
 /// The erasure pass of each start would fill a whole segment.
 const ARCHIVED: &str = "--data data --archive --bucket s3://events/s --set ottla.erase.delay.ms=1h";
 const COMPLETE: &str = "the archive is complete";
+/// A directory below `data/` and its archive below `bucket/`, from a broker that was killed during the upload.
+const FIXTURE: &str = "fixtures/backfill/archive.zip";
 
 fn ask(world: &World, broker: &Serving, line: &str, input: &str) -> String {
     world.out(&format!("{line} -b {}", broker.address), input)
@@ -50,8 +54,8 @@ fn assert_serves(world: &World, broker: &Serving, later_records: &str) {
     assert!(ask(world, broker, "user list", "").contains("ann"));
 }
 
-#[test]
-fn a_directory_keeps_its_data_until_the_archive_has_a_verified_copy() {
+/// A world whose store damages every run while the flag is set, and the number of those uploads.
+fn damaging_store() -> (World, Arc<AtomicBool>, Arc<AtomicUsize>) {
     let is_faulty = Arc::new(AtomicBool::new(true));
     let damaged_uploads = Arc::new(AtomicUsize::new(0));
     let (store_is_faulty, counter) = (Arc::clone(&is_faulty), Arc::clone(&damaged_uploads));
@@ -65,6 +69,12 @@ fn a_directory_keeps_its_data_until_the_archive_has_a_verified_copy() {
         }
         store.answer(&request)
     });
+    (world, is_faulty, damaged_uploads)
+}
+
+#[test]
+fn a_directory_keeps_its_data_until_the_archive_has_a_verified_copy() {
+    let (world, is_faulty, damaged_uploads) = damaging_store();
     fill_directory(&world, "");
     let mut stored = files(&world, "index-");
     // A later run may hold only the deleted record.
@@ -135,4 +145,41 @@ fn a_bucket_that_is_in_use_leaves_the_directory_as_it_was() {
         assert!(refusal.contains("choose an empty prefix"), "{refusal}");
     }
     world.serve("--data data").stop();
+}
+
+#[test]
+#[ignore = "writes a fixture"]
+fn write_unfinished_archive() {
+    assert!(!here(FIXTURE).exists(), "a fixture is never replaced");
+    let (world, _, damaged_uploads) = damaging_store();
+    fill_directory(&world, " --set log.retention.ms=-1");
+    let broker = world.serve(ARCHIVED);
+    ask(&world, &broker, "produce small", "during the upload\n");
+    wait_until("the uploads were repeated", || damaged_uploads.load(SeqCst) > 5);
+    drop(broker);
+    let folder = read_folder(&world.path("data")).into_iter().filter(|(name, _)| !name.starts_with("born-"));
+    let mut stored = Files::from_iter(folder.map(|(name, bytes)| (format!("data/{name}"), bytes)));
+    stored.extend(world.store.objects().iter().map(|(key, bytes)| (format!("bucket/{key}"), bytes.to_vec())));
+    std::fs::create_dir_all(here(FIXTURE).parent().unwrap()).unwrap();
+    pack(&stored, &here(FIXTURE));
+}
+
+#[test]
+fn a_stored_unfinished_archive_is_completed() {
+    let world = World::new();
+    std::fs::create_dir(world.path("data")).unwrap();
+    for (name, bytes) in unpack(&here(FIXTURE)) {
+        match name.strip_prefix("bucket/") {
+            Some(key) => drop(world.store.objects().insert(key.to_owned(), bytes.into())),
+            None => std::fs::write(world.path(&name), bytes).unwrap(),
+        }
+    }
+    assert_eq!(files(&world, "backfill-").len(), 1);
+    let broker = world.serve(ARCHIVED);
+    wait_until("the directory has only the recent log", || files(&world, "backfill-").is_empty());
+    broker.stop();
+
+    std::fs::remove_dir_all(world.path("data")).unwrap();
+    world.out(&format!("restore {BUCKET} data --resume"), "");
+    assert_serves(&world, &world.serve(ARCHIVED), "during the upload\n");
 }
