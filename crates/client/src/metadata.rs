@@ -44,8 +44,8 @@ impl Client {
 
     /// As [`Client::topic`], retried until every partition has a leader.
     pub async fn ready_topic(&self, name: &str, create: bool) -> Result<Topic, ClientError> {
-        let mut topics = self.ready_topics(&[name.to_owned()], create).await?;
-        Ok(Arc::unwrap_or_clone(topics.remove(name).expect("there is an entry for each name")))
+        let topics = self.ready_topics(&[name.to_owned()], create).await?;
+        Ok(Topic::clone(&topics[name]))
     }
 
     /// The same for many topics.

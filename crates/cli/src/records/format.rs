@@ -299,6 +299,7 @@ impl JsonBytes<'_> {
 }
 
 /// The text of the record as a JSON object. Bytes that are not UTF-8, or all with `all_hex`, become `{"hex": "…"}`.
+#[expect(clippy::expect_used, reason = "the object has only strings and numbers")]
 pub(super) fn json<'a>(record: &'a ConsumedRecord, all_hex: bool) -> String {
     let bytes = |field: Option<&'a [u8]>| field.map(|field| JsonBytes::of(field, all_hex));
     let object = JsonRecord {
