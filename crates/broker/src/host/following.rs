@@ -123,8 +123,7 @@ pub(super) fn replica_host(
     follower: &LogFollower,
     skipped: SkippedTime,
 ) -> (Arc<Replica>, Host) {
-    let replica = Arc::new(Replica::new(shard, follower.end(), Clock::start(skipped)));
-    replica.set_epoch(follower.epoch());
+    let replica = Arc::new(Replica::new(shard, follower.end(), follower.epoch(), Clock::start(skipped)));
     let metrics = Arc::clone(&replica.metrics);
     let live = Arc::clone(&replica.live);
     (Arc::clone(&replica), Host { backend: Backend::Replica(replica), metrics, live, traced: None })

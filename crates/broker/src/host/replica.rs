@@ -18,7 +18,7 @@ use ottla_core::{Effect, Effects, Input, RecordPosition, Shard};
 use ottla_store::{EntryRange, Excerpt, NextSlot, ReplayItem};
 use ottla_sync::{Condvar, Mutex, MutexGuard};
 use ottla_types::LogPosition;
-use ottla_types::record::{CatalogRecord, LogRecord};
+use ottla_types::record::{CatalogRecord, LogRecord, TransactionRecord};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -36,6 +36,8 @@ pub(crate) struct Replica {
     applied: watch::Sender<LogPosition>,
     /// The number of seals that were read.
     epoch: AtomicU32,
+    /// The epoch in which the witness last changed, or in which this replica began.
+    witness_epoch: AtomicU32,
     needs_read_index: Notify,
     news: Mutex<LeaderNews>,
     has_news: Condvar,
@@ -82,7 +84,7 @@ pub(super) fn record_position(at: EntryRange) -> RecordPosition {
 
 impl Replica {
     /// `shard` has the whole snapshot, and the log up to `end`.
-    pub(super) fn new(shard: Shard, end: LogPosition, clock: Clock) -> Replica {
+    pub(super) fn new(shard: Shard, end: LogPosition, epoch: u32, clock: Clock) -> Replica {
         let live = Arc::new(LiveState::new(&shard));
         let state = State {
             shard,
@@ -96,7 +98,8 @@ impl Replica {
             live,
             metrics: Arc::new(Metrics::new()),
             applied: watch::Sender::new(end),
-            epoch: AtomicU32::new(0),
+            epoch: AtomicU32::new(epoch),
+            witness_epoch: AtomicU32::new(epoch),
             needs_read_index: Notify::new(),
             news: Mutex::default(),
             has_news: Condvar::new(),
@@ -143,6 +146,9 @@ impl Replica {
             let (ReplayItem::Entry(_, record) | ReplayItem::Snapshot(record)) = item;
             self.live.applied(&state.shard, record);
             state.watchers.applied(record);
+            if let LogRecord::Transactions(TransactionRecord::WitnessChanged(_)) = record {
+                self.witness_epoch.store(self.epoch(), Relaxed);
+            }
             // Only the leader counts what is produced, so that the sum over all nodes is right.
             if let LogRecord::Catalog(CatalogRecord::TopicDeleted(_) | CatalogRecord::TopicHidden(_)) = record
             {
@@ -190,6 +196,11 @@ impl Replica {
     /// The epoch increases when a leader resigns or is replaced.
     pub(crate) fn epoch(&self) -> u32 {
         self.epoch.load(Relaxed)
+    }
+
+    /// Whether the witness that the state names was appointed before the current epoch.
+    pub(crate) fn has_inherited_witness(&self) -> bool {
+        self.epoch() > self.witness_epoch.load(Relaxed)
     }
 
     pub(super) fn set_epoch(&self, epoch: u32) {

@@ -257,11 +257,23 @@ async fn t_308_a_witness_is_recalled_while_it_has_no_role() {
 
 #[tokio::test]
 async fn t_308_a_leader_that_cannot_reach_the_witness_gets_its_records_through_the_bucket() {
+    recover_through_the_bucket(false).await;
+}
+
+#[tokio::test]
+async fn t_308_a_witness_that_reads_its_appointment_only_after_the_takeover_posts_its_records_too() {
+    recover_through_the_bucket(true).await;
+}
+
+async fn recover_through_the_bucket(witness_lags: bool) {
     let mut cluster = Cluster::new(&[PATTERN]);
     let leader = cluster.node().await;
     let black_hole = TcpListener::bind("127.0.0.1:0").await.unwrap();
     cluster.internal_port = Some(black_hole.local_addr().unwrap().port());
     let witness = cluster.node().await;
+    if witness_lags {
+        witness.gate.close();
+    }
     await_witness(&leader, Some(2)).await;
     cluster.internal_port = None;
     let mut successor = cluster.node().await;

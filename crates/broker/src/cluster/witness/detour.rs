@@ -40,22 +40,19 @@ pub(super) async fn await_records(monitor: &Monitor, witness: &Witness) -> Vec<B
     }
 }
 
-/// The witness that a replica's log names.
-struct Appointment {
+/// The witness of an earlier epoch that a replica's log still names.
+struct Orphan {
     term: u64,
-    /// The epoch in which the replica first saw it.
-    epoch: u32,
-    /// When the replica first saw a later one.
-    orphaned_since: Option<Instant>,
+    since: Instant,
 }
 
 /// On a replica: posts the records for every new leader that is slow to recall them.
 pub(in crate::cluster) async fn assist_recalls(monitor: &Monitor) -> Infallible {
-    let mut appointment = None;
+    let mut orphan = None;
     let mut posted = None;
     loop {
         sleep(DETOUR_INTERVAL).await;
-        let overdue = overdue_witness(monitor, &mut appointment).await;
+        let overdue = overdue_witness(monitor, &mut orphan).await;
         if posted == overdue.as_ref().map(notice_id) {
             continue;
         }
@@ -72,18 +69,17 @@ pub(in crate::cluster) async fn assist_recalls(monitor: &Monitor) -> Infallible 
 }
 
 /// The witness of an earlier epoch, once the new leader has had time to recall it.
-async fn overdue_witness(monitor: &Monitor, appointment: &mut Option<Appointment>) -> Option<Witness> {
+async fn overdue_witness(monitor: &Monitor, orphan: &mut Option<Orphan>) -> Option<Witness> {
     let look = monitor.host.peek(|shard, _, _| {
         let transactions = shard.transactions();
         Some((transactions.witness()?.clone(), transactions.witness_to_recall().is_some()))
     });
     let (witness, is_needed) = look.await.ok()??;
     // In this order, a witness is never attributed to an epoch before its own.
-    let epoch = monitor.host.replica()?.epoch();
-    appointment.take_if(|known| known.term != witness.term);
-    let known = appointment.get_or_insert(Appointment { term: witness.term, epoch, orphaned_since: None });
-    let is_overdue = epoch > known.epoch
-        && known.orphaned_since.get_or_insert_with(Instant::now).elapsed() >= DETOUR_DELAY;
+    let is_inherited = monitor.host.replica()?.has_inherited_witness();
+    orphan.take_if(|known| !is_inherited || known.term != witness.term);
+    let first_seen = Orphan { term: witness.term, since: Instant::now() };
+    let is_overdue = is_inherited && orphan.get_or_insert(first_seen).since.elapsed() >= DETOUR_DELAY;
     (is_needed && is_overdue).then_some(witness)
 }
 
