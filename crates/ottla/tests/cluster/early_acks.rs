@@ -267,7 +267,7 @@ async fn t_308_a_witness_that_reads_its_appointment_only_after_the_takeover_post
 
 async fn recover_through_the_bucket(witness_lags: bool) {
     let mut cluster = Cluster::new(&[PATTERN]);
-    let leader = cluster.node().await;
+    let mut leader = cluster.node().await;
     let black_hole = TcpListener::bind("127.0.0.1:0").await.unwrap();
     cluster.internal_port = Some(black_hole.local_addr().unwrap().port());
     let witness = cluster.node().await;
@@ -281,6 +281,8 @@ async fn recover_through_the_bucket(witness_lags: bool) {
     leader.gate.close();
     producer.produce(1).await;
     witness.gate.close();
+    // While its session lasts, a replica that has caught up waits for the lease to end, but the bucket's clock stops.
+    leader.server = None;
     let follow_again = async {
         let _recall = black_hole.accept().await.unwrap();
         witness.gate.open();
