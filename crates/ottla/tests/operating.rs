@@ -159,7 +159,10 @@ fn a_listen_address_that_listeners_replaces_gets_a_warning() {
     let mut broker = Process::serve(folder.path(), variables);
     broker.terminate();
     assert_eq!(broker.event("ignored, because environment variable KAFKA_LISTENERS sets")["level"], "WARN");
-    for (flags, warns) in [("", true), ("--set listeners=", false), ("--listen 127.0.0.1:0", false)] {
+    let as_in_the_image = "--listen 0.0.0.0:9092 --set listeners=PLAINTEXT://:9092";
+    let cases =
+        [("", true), ("--set listeners=", false), ("--listen 127.0.0.1:0", false), (as_in_the_image, false)];
+    for (flags, warns) in cases {
         let output = ottla(folder.path(), &format!("{variables} config {flags}")).output().unwrap();
         assert_eq!(String::from_utf8(output.stderr).unwrap().contains("OTTLA_LISTEN is ignored"), warns);
     }

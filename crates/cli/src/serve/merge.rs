@@ -115,7 +115,9 @@ pub(super) fn ignored_listen(args: &ServeArgs, config: &Config) -> Option<String
     let listeners = config.settings().ok()?.value("listeners")?;
     let items = || ottla_core::config::list_items(&listeners);
     items().next()?;
-    if items().any(|item| item.split_once("://").is_some_and(|(_, address)| address == listen)) {
+    // A listener without a host is on all interfaces.
+    let is_same = |address: &str| address == listen || listen.strip_prefix("0.0.0.0") == Some(address);
+    if items().any(|item| item.split_once("://").is_some_and(|(_, address)| is_same(address))) {
         return None;
     }
     Some(format!(
