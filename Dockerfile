@@ -1,8 +1,7 @@
 # `docker build .` compiles Ottla, and `--target testcontainers` makes the image for Testcontainers' Kafka modules.
 # To use a binary that was built outside, run packaging/image-files, and add `--build-context files=target/image`.
 FROM rust:1.100-bookworm AS build
-RUN apt-get update && apt-get install -y --no-install-recommends musl-tools python3 bash-static busybox-static \
-    && rustup target add "$(uname -m)-unknown-linux-musl"
+RUN apt-get update && apt-get install -y --no-install-recommends musl-tools python3 bash-static busybox-static
 WORKDIR /ottla-source
 COPY . .
 # The build context has no .git, so pass `--build-arg OTTLA_BUILD_COMMIT=$(git rev-parse --short=8 HEAD)`.

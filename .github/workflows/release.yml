@@ -23,7 +23,6 @@ jobs:
         run: |
           sudo apt-get update
           sudo apt-get install -y --no-install-recommends musl-tools
-          rustup target add "$(uname -m)-unknown-linux-musl"
           SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) packaging/static
           mkdir packages
           cp target/ottla-*.tar.gz* packages
