@@ -189,6 +189,10 @@ pub(crate) trait GroupStore: Send + Sync {
     }
     /// Sets how many bytes must stay free for the next snapshot when space is reserved for groups.
     fn keep_free(&self, bytes: u64);
+    /// The free bytes without which the log cannot grow by another segment.
+    fn space_for_segment(&self) -> u64 {
+        0
+    }
     /// The space reserves on the medium, if other programs can fill it up.
     fn reserves(&self) -> Option<&Reserves> {
         None

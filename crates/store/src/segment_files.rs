@@ -291,14 +291,17 @@ impl SegmentFiles {
         self.kept_free.store(bytes, Ordering::Relaxed);
     }
 
-    /// Takes a segment out of use: its file becomes a spare, or is removed if there are enough spares.
+    /// Takes a segment out of use: its file becomes a spare, or is removed if there are enough spares or too
+    /// little space.
     pub(crate) fn retire(&self, number: u64) -> io::Result<Vec<RemovedFile>> {
         let mut table = self.table();
         if table.live.remove(&number).is_none() && !table.leftover.remove(&number) {
             return Ok(Vec::new());
         }
         drop(table);
-        let most = self.most_spares();
+        // On a nearly full disk, the flush needs this space to empty the next segment.
+        let is_nearly_full = self.medium.free_space().is_ok_and(|free| free < self.space_for_segment());
+        let most = if is_nearly_full { 0 } else { self.most_spares() };
         let mut table = self.table();
         // A file with holes has lost its space, and would be fragmented if it were filled again.
         let has_holes = table.companions.contains(&Companion::Holes(number));

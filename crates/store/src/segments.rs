@@ -383,6 +383,10 @@ impl GroupStore for SegmentStore {
         self.files.keep_free(bytes);
     }
 
+    fn space_for_segment(&self) -> u64 {
+        self.files.space_for_segment()
+    }
+
     fn reserves(&self) -> Option<&Reserves> {
         (!self.is_memory()).then_some(&self.reserves)
     }

@@ -4,7 +4,8 @@
 //!   plenty ──10 % free──▶ scarce: nothing is merged only to have fewer runs ──5 % free──▶ full: Produce is refused
 //! ```
 //!
-//! On a large disk the limits are lower: 4 GiB and 1 GiB are enough for the broker's own needs.
+//! On a large disk the limits are lower: 4 GiB and 1 GiB are enough for the broker's own needs. On a small one, space is
+//! also scarce as soon as the next segment of the log would not fit.
 
 use ottla_store::LogReader;
 use ottla_types::Millis;
@@ -63,8 +64,12 @@ impl Space {
             self.free_bytes = measured.map_or(u64::MAX, |(free, _)| free);
             let is_small = measured.is_some_and(|(free, _)| free < SCARCE);
             self.until = Some(now.after(if is_small { MEASUREMENT_AGE_WHEN_SMALL } else { MEASUREMENT_AGE }));
-            let pressure =
+            let mut pressure =
                 measured.map_or(DiskPressure::Plenty, |(free, capacity)| pressure_of(free, capacity));
+            // The log refuses batches then, and only scarce space makes the flush free the deleted ones.
+            if self.free_bytes < self.reader.space_for_segment() {
+                pressure = pressure.max(DiskPressure::Scarce);
+            }
             if std::mem::replace(&mut self.pressure, pressure) != pressure {
                 log_change(pressure, measured);
             }

@@ -80,28 +80,46 @@ async fn a_topic_in_runs() {
         .await;
 }
 
+/// The other program gives back `released_bytes` just before the deletion.
+async fn recovers_from_shared_segments(configs: &'static [(&str, &str)], released_bytes: u64) {
+    let medium = FaultMedium::new(3);
+    medium.set_capacity(40 * SEGMENT);
+    let world = World::start_with(medium, Setup { segment_size: SEGMENT, configs, ..Setup::DEFAULT });
+    world.create(1, FOREVER).await;
+    world.create(2, FOREVER).await;
+    for number in 0..240 {
+        until("room", async || world.produce(number % 2 + 1, None, 0).await.is_ok()).await;
+    }
+    until("a full disk", async || {
+        world.medium.set_spare(0);
+        world.produce(2, None, 0).await.is_err()
+    })
+    .await;
+    if released_bytes > 0 {
+        world.medium.set_spare(released_bytes);
+    }
+    world.delete(2).await;
+    // Space returns segment by segment, and each copy takes some first. Two segments of new batches must fit.
+    for offset in 120..160 {
+        until("room", async || world.produce(1, None, 0).await == Ok(offset)).await;
+    }
+}
+
 #[tokio::test]
 async fn a_topic_that_shares_every_segment_with_a_live_one() {
     const ADOPTING: &[(&str, &str)] =
         &[("ottla.tail.max.bytes", "1"), ("ottla.adopt.min.batch.bytes", "1000")];
     for configs in [&[], ADOPTING] {
-        let medium = FaultMedium::new(3);
-        medium.set_capacity(40 * SEGMENT);
-        let world = World::start_with(medium, Setup { segment_size: SEGMENT, configs, ..Setup::DEFAULT });
-        world.create(1, FOREVER).await;
-        world.create(2, FOREVER).await;
-        for number in 0..240 {
-            until("room", async || world.produce(number % 2 + 1, None, 0).await.is_ok()).await;
-        }
-        until("a full disk", async || {
-            world.medium.set_spare(0);
-            world.produce(2, None, 0).await.is_err()
-        })
-        .await;
-        world.delete(2).await;
-        // Space returns segment by segment, and each copy takes some first. Two segments of new batches must fit.
-        for offset in 120..160 {
-            until("room", async || world.produce(1, None, 0).await == Ok(offset)).await;
-        }
+        recovers_from_shared_segments(configs, 0).await;
     }
+}
+
+#[tokio::test]
+async fn space_is_freed_while_a_tenth_of_the_disk_is_free_but_no_segment_fits() {
+    recovers_from_shared_segments(&[], 1260 << 10).await;
+}
+
+#[tokio::test]
+async fn freed_segments_do_not_become_spares_while_the_flush_lacks_space() {
+    recovers_from_shared_segments(&[], 1460 << 10).await;
 }

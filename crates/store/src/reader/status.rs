@@ -17,6 +17,11 @@ impl LogReader {
         Ok(self.core.store.free_space()?.saturating_sub(lent_before.max(lent())))
     }
 
+    /// The free bytes without which the log cannot grow by another segment.
+    pub fn space_for_segment(&self) -> u64 {
+        self.core.store.space_for_segment()
+    }
+
     /// The bytes that [`LogReader::borrow_reserve`] would free.
     pub fn reserve_bytes(&self) -> u64 {
         self.core.reserves().map_or(0, |reserves| reserves.flush.held_bytes())
