@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>ottla</groupId>
   <artifactId>ottla-junit</artifactId>
-  <version>0.1.1</version>
+  <version>0.2.0</version>
   <description>Ottla in tests: a JUnit extension</description>
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
