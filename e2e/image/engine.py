@@ -16,7 +16,7 @@ WORK = ROOT / "target/e2e/image"
 STATE = WORK / "state"
 IMAGE = "ottla"
 # Two of the modules read the tag as a version of Confluent's image.
-TEST_IMAGE = "localhost/ottla-testcontainers:8.0.0"
+TEST_IMAGE = "ottla-testcontainers:8.0.0"
 LIMIT_SECONDS = 120
 
 CONTAINERS_CONF = f"""
@@ -108,7 +108,7 @@ def engine():
     build += [f"--build-context=files={ROOT}/target/image", f"--file={ROOT}/Dockerfile"]
     (STATE / "context").mkdir()
     run(*build, f"--tag=docker.io/library/{IMAGE}", STATE / "context")
-    run(*build, f"--tag={TEST_IMAGE}", "--target=testcontainers", STATE / "context")
+    run(*build, f"--tag=docker.io/library/{TEST_IMAGE}", "--target=testcontainers", STATE / "context")
     with (STATE / "podman.log").open("w") as log:
         service = subprocess.Popen(["podman", "system", "service", "--time=0", os.environ["DOCKER_HOST"]], stderr=log)
     try:

@@ -29,6 +29,11 @@ def spring_boot():
     run(*JUNIT, "image.ServiceConnectionTest")
 
 
+def quarkus():
+    output = run("mvn", "--offline", "-B", "-f", MODULES / "quarkus", "test", f"-Dbuild.folder={WORK}/quarkus")
+    assert "Tests run: 1, Failures: 0, Errors: 0, Skipped: 0" in output, output
+
+
 def python():
     report(sys.executable, "-B", MODULES / "python/main.py", TEST_IMAGE, count=2)
 
@@ -41,4 +46,4 @@ def node():
     report("node", MODULES / "node/main.mjs", TEST_IMAGE)
 
 
-CHECKS = [python, go, node, java, spring_boot]
+CHECKS = [python, go, node, java, spring_boot, quarkus]
