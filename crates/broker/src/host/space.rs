@@ -4,8 +4,8 @@
 //!   plenty ──10 % free──▶ scarce: nothing is merged only to have fewer runs ──5 % free──▶ full: Produce is refused
 //! ```
 //!
-//! On a large disk the limits are lower: 4 GiB and 1 GiB are enough for the broker's own needs. On a small one, space is
-//! also scarce as soon as the next segment of the log would not fit.
+//! On a large disk the limits are lower: 4 GiB and 1 GiB are enough for the broker's own needs. On a small one, space
+//! is also scarce as soon as the next segment of the log would not fit.
 
 use ottla_store::LogReader;
 use ottla_types::Millis;

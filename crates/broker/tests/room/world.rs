@@ -4,6 +4,7 @@ use bytes::Bytes;
 use ottla_broker::host::{
     self, Host, HostError, HostOptions, HostThread, NoRoom, RoleEnd, RunningHost, Snapshots,
 };
+use ottla_broker::{AdvertisedAddress, Context, ContextOptions};
 use ottla_core::Shard;
 use ottla_core::catalog::{CreateTopics, DeleteTopics, NewTopic, TopicRef};
 use ottla_core::config::Settings;
@@ -15,7 +16,6 @@ use ottla_core::transactions::TransactionCheck;
 use ottla_core::transactions::{EndTxn, InitProducerId};
 use ottla_store::testing::FaultMedium;
 use ottla_store::{LogReader, Options};
-use ottla_types::record::BatchPlace;
 use ottla_types::{
     BatchSummary, Millis, Offset, ProducerEpoch, ProducerId, TimestampType, TopicId, TopicPartition,
 };
@@ -221,16 +221,24 @@ impl World {
             partition.read(partition.log_start(), u64::MAX, true, Isolation::Committed).unwrap()
         };
         let plan = self.host.read(look).await.unwrap();
-        for batch in plan.batches() {
-            let BatchPlace::Log { position, size } = batch.place else { continue };
-            let bytes = match self.reader.read(position, size as usize) {
-                Err(error) if error.kind() == ErrorKind::NotFound => return None,
-                read => read.unwrap(),
-            };
-            assert_eq!(bytes[..8], batch.base_offset.0.to_be_bytes());
-            assert!(bytes[16..] == payload(topic)[16..]);
+        let advertised = AdvertisedAddress { host: "localhost".to_owned(), port: 9092 };
+        let options = ContextOptions::new(advertised, "disk");
+        let context = Context::new(self.host.clone(), self.reader.clone(), options).await.unwrap();
+        // A nearly full disk makes the flush move batches into runs.
+        let chunks = match context.read_plan(&plan).await {
+            Err(error) if error.kind() == ErrorKind::NotFound => return None,
+            read => read.unwrap().concat(),
+        };
+        let (mut rest, mut next) = (&chunks[..], plan.log_start.0);
+        while let Some(length) = rest.get(8..12) {
+            let size = 12 + u32::from_be_bytes(length.try_into().unwrap()) as usize;
+            let batch = rest.split_off(..size).unwrap();
+            assert_eq!(batch[..8], next.to_be_bytes());
+            let is_marker = size < BATCH / 2;
+            assert!(is_marker || batch[16..] == payload(topic)[16..]);
+            next += 1;
         }
-        Some(plan.batches().last().map_or(plan.log_start.0, |batch| batch.last_offset.0 + 1))
+        Some(next)
     }
 
     /// Number of files of a kind.
