@@ -23,6 +23,11 @@ async fn full(capacity: u64) -> (World, i64) {
     (world, acknowledged)
 }
 
+/// Another program takes the last bytes, and whatever the broker frees. Otherwise the broker would make room by itself.
+fn keep_full(world: &World) {
+    world.medium.set_capacity(0);
+}
+
 /// Produces to topic 1 until the disk stays full. Returns the offset behind the last acknowledged batch.
 ///
 /// The first refusal need not be final: a flush takes space for its run, and only then frees a segment.
@@ -61,6 +66,7 @@ async fn a_full_disk_still_serves_reads_commits_and_the_end_of_transactions() {
     let owner = world.init("id").await.unwrap();
     world.produce(2, Some(owner), 0).await.unwrap();
     let acknowledged = fill(&world).await;
+    keep_full(&world);
     assert_eq!(world.produce(2, Some(owner), 1).await, Err(NoRoom));
     assert_eq!(world.read_all(1).await, acknowledged);
     assert_eq!(world.read_all(2).await, 0, "the transaction is open");
@@ -90,7 +96,7 @@ async fn one_request_cannot_take_what_is_kept_for_commits() {
         world.create(*topic, FOREVER).await;
     }
     until("room", async || world.produce(1, None, 0).await.is_ok()).await;
-    world.medium.set_capacity(0);
+    keep_full(&world);
     assert!((topics.len() * BATCH) as u64 > 4 * SEGMENT);
     let mut offers = Vec::new();
     for _ in 0..8 {
@@ -106,6 +112,7 @@ async fn one_request_cannot_take_what_is_kept_for_commits() {
 #[tokio::test]
 async fn t_170_t_261_a_disk_full_to_the_last_byte_answers_nothing_wrong_and_recovers() {
     let (world, acknowledged) = full(4 * SEGMENT).await;
+    keep_full(&world);
     let mut committed = 0;
     let refused = loop {
         match world.commit(1, committed + 1).await {
@@ -145,6 +152,7 @@ async fn a_record_larger_than_the_log_takes_concerns_nobody_but_who_asked() {
 #[tokio::test]
 async fn t_22_a_producer_id_whose_reservation_was_refused_is_not_handed_out() {
     let (world, _) = full(4 * SEGMENT).await;
+    keep_full(&world);
     while world.commit(1, 1).await.is_ok() {}
     assert_eq!(world.init("a").await, Err(HostError::RecordRefused));
     world.medium.set_capacity(u64::MAX);
