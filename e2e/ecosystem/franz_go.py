@@ -10,4 +10,4 @@ def exercise(run):
     # franz-go's own CI raises this limit too.
     broker = run.start_broker({"group.share.delivery.count.limit": 10})
     env = {"KGO_SEEDS": broker.address, "KGO_TEST_RF": "1", "KGO_TEST_RECORDS": "5000"}
-    return go_suite.execute(run, package, env, ["-test.parallel=4"], passes=152)
+    return go_suite.execute(run, package, env, ["-test.parallel=4"], passes=168)

@@ -37,4 +37,4 @@ def exercise(run):
     go_suite.build(run, package, "-tags=functional")
     broker = run.start_broker({"auto.create.topics.enable": "false"})
     env = {"TOXIPROXY_ADDR": f"//{broker.address}", "KAFKA_VERSION": KAFKA_VERSION}
-    return go_suite.execute(run, package, env, [go_suite.skip_flag(EXCLUSIONS)], passes=68)
+    return go_suite.execute(run, package, env, [go_suite.skip_flag(EXCLUSIONS)], passes=69)
