@@ -8,7 +8,7 @@ from harness.packages import PACKAGES, SOURCES
 from harness.processes import output_of
 
 # Faust does not start with aiokafka 0.15.
-REQUIREMENTS = ["aiokafka==0.15.0", "faust-streaming==0.15.3", "quixstreams==3.28.2"]
+REQUIREMENTS = ["aiokafka==0.14.0", "faust-streaming==0.15.3", "quixstreams==3.28.2"]
 CHANGELOGS = {"faust": "faust-counts-changelog", "quix": "changelog__quix--quix-input--default"}
 # A key, an action, and the count that results. The first tombstone shows when the second one has expired too.
 BEFORE = [("a", "add", 1), ("b", "add", 1), ("c", "add", 1), ("c", "delete", 0), ("b", "delete", 0)]
