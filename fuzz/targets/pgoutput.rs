@@ -39,15 +39,18 @@ fuzz_target!(|data: &[u8]| {
 });
 
 fn config(options: u8) -> Arc<OutboxConfig> {
-    let setting = |key: &str| {
-        let value = match key.rsplit('.').next()? {
-            "table" | "id" | "route" | "key" => "i",
-            "value" | "headers" => "v",
-            "topic" => "{}",
-            "format" => ["raw", "json", "json-with-schema"][usize::from(options % 3)],
-            _ => return None,
-        };
-        Some(value.to_owned())
-    };
-    Arc::new(OutboxConfig::read("o", &setting).unwrap())
+    let format = ["raw", "json", "json-with-schema"][usize::from(options % 3)];
+    let given = [
+        ("table", "i"),
+        ("topic", "{}"),
+        ("column.id", "i"),
+        ("column.route", "i"),
+        ("column.key", "i"),
+        ("column.value", "v"),
+        ("headers", "v"),
+        ("key.format", format),
+        ("value.format", format),
+    ];
+    let given = given.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    Arc::new(OutboxConfig::read("o", given.into(), |_| "").unwrap())
 }
