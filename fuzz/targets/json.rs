@@ -27,7 +27,13 @@ fuzz_target!(|data: &[u8]| {
             assert_eq!(r.remaining(), left, "{} {version}", table.name);
             let again = json::encode(table, version, &value)
                 .unwrap_or_else(|why| panic!("{} {version}: {why}\n{value}", table.name));
-            assert_eq!(again, canonical, "{} {version}\n{value}", table.name);
+            // Kafka's JSON has one name for every NaN, so only the value survives, and not its bits.
+            let is_other_nan = || {
+                let read = json::decode(table, version, &mut Reader::new(again.clone()), Options::default());
+                let is_same_value = read.is_ok_and(|read| read == value);
+                is_same_value && again.len() == canonical.len() && value.to_string().contains(r#":"NaN""#)
+            };
+            assert!(again == canonical || is_other_nan(), "{} {version}\n{value}\n{again:?}", table.name);
         }
         (Err(_), Err(_)) => {}
         (read, typed) => panic!("{} {version}: {read:?} but {typed:?}", table.name),

@@ -10,7 +10,7 @@
 //! - [`encode`] also accepts names in the spelling of the schema, and a missing field has its default.
 //!
 //! [`decode`] accepts the same bytes as the typed codec. Its result encodes to the same bytes, except for over-long
-//! numbers.
+//! numbers and the bits of a NaN.
 
 mod batches;
 mod decode;
