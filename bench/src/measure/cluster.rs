@@ -36,6 +36,8 @@ impl Clusters {
             _ => 6,
         };
         setup.administer(&["create", &format!("--partitions={partitions}"), "--replication-factor=3"])?;
+        // Kafka confirms a topic before its partitions accept batches.
+        process::wait_until(LIMIT, "the topic has leaders", || Ok(setup.administer(&["offsets"]).is_ok()))?;
         let sample = match work {
             ClusterWork::Java { load, .. } => setup.java(load, millis),
             ClusterWork::Librdkafka { settings, .. } => setup.librdkafka(settings, millis),

@@ -54,6 +54,10 @@ impl Pipelines {
         self.number += 1;
         let name = format!("pipeline-{}", self.number);
         setup.administer(&["create", "--partitions=6"], &name)?;
+        // If Kafka refuses a first batch for lack of a leader and accepts the second, the first is never written.
+        process::wait_until(LIMIT, "the topics have leaders", || {
+            Ok(setup.administer(&["offsets"], &name).is_ok())
+        })?;
 
         let request =
             format!("{} {} {name} {millis} {}", work.kind, setup.bootstrap, work.records_per_second);

@@ -158,7 +158,11 @@ public record Pipeline(String folder, String bootstrap, String name, long nanos,
     private void copy() throws InterruptedException {
         try (var filler = producer(Map.of("batch.size", 500_000, "max.request.size", 4_000_000, "linger.ms", 50))) {
             for (int key = 0; key < BACKLOG_RECORDS; key++) {
-                filler.send(input(key, 0));
+                filler.send(input(key, 0), (sent, error) -> {
+                    if (error != null) {
+                        System.out.println("error " + error);
+                    }
+                });
             }
         }
         var commits = new LinkedBlockingQueue<Progress>();
