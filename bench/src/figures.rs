@@ -112,6 +112,7 @@ pub(crate) const START: Figure = Figure::new("start, ms", 1, Number("start"), 1.
 /// A report has the columns for which it has values.
 pub(crate) const COLUMNS: &[Figure] = &[
     MEGABYTES,
+    Figure::new("consumed, MB/s", 1, Quotient("consumed", "seconds"), 1e-6),
     Figure::new("records/s", 0, Quotient("records", "seconds"), 1.0),
     REQUESTS,
     TRANSACTIONS,

@@ -49,4 +49,11 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn no_case_needs_another_build() {
+        for case in all().into_iter().flat_map(|scenario| scenario.cases) {
+            assert!(!case.sides.iter().any(|side| side.is_other()), "{}", case.name);
+        }
+    }
 }

@@ -215,6 +215,8 @@ fn start_clients(bootstrap: &str, topics: &str, bytes: u64, bytes_per_second: u6
 /// Starts a program of e2e/bench/data, and waits until it is ready.
 fn start_java(name: &str, arguments: &[&str]) -> Result<Worker, String> {
     let mut java = programs::java(&kafka::fetch()?);
+    // On a saturated volume, each of the mix's 13 producers fills its buffer of 32 MiB.
+    java.arg("-Xmx1g");
     java.arg(process::root().join(format!("e2e/bench/data/{name}.java"))).args(arguments);
     let clients = Worker::start(&mut java)?;
     clients.receive("ready", Duration::from_secs(180))?;

@@ -1,7 +1,7 @@
 //! What a record costs on a cloud's default volume, whose limits the disk of a test machine hides.
 
 use crate::scenario::{Case, Scenario};
-use crate::sides::Side::{Bucket, KafkaCache, OtherDisk, OttlaDisk};
+use crate::sides::Side::{Bucket, KafkaCache, OttlaDisk};
 use crate::work::{VolumeWork, Work};
 use ottla_harness::throttled_volume::FileSystem;
 
@@ -14,10 +14,10 @@ const METHOD: &str = "The data lies in ext4 on a loop device that is limited to 
     files are evicted from the page cache. The mix has 25 topics of 12 partitions with Zipf rates and two retentions. Each \
     has a Java or a librdkafka producer; half use lz4, two thirds have keys, two use transactions, and one topic is \
     compacted. Retention is checked every five minutes, as by default, so only the default size of the load \
-    includes that. Its latency is that of a group that tails. Small commits are single records of a further producer, \
-    beside the moderate load or the mix. A deletion removes `--megabytes`, with cold caches. An aged volume \
-    has been filled to four fifths three times, by two topics with different retentions. Bytes are those of the \
-    records' values.";
+    includes that. Its rate is that of the producers, and its latency that of a group that tails. Small commits \
+    are single records of a further producer, beside the moderate load or the mix. A deletion removes `--megabytes`, \
+    with cold caches. An aged volume has been filled to four fifths three times, by two topics with different \
+    retentions. Bytes are those of the records' values.";
 
 pub(super) fn volume() -> Scenario {
     let cases = [
@@ -44,9 +44,7 @@ pub(super) fn volume() -> Scenario {
         method: METHOD,
         millis: 0,
         rounds: 1,
-        cases: cases
-            .map(|(name, work)| Case::new(name, Work::Volume(work), &[KafkaCache, OttlaDisk, OtherDisk]))
-            .into(),
+        cases: cases.map(|(name, work)| Case::new(name, Work::Volume(work), &[KafkaCache, OttlaDisk])).into(),
     }
 }
 

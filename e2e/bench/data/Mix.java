@@ -4,14 +4,17 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Random;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.regex.Pattern;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
@@ -19,9 +22,10 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * The Java producers of a mix, and a group that tails all of its topics. Arguments: BOOTSTRAP, and for each producer
  * TOPIC RECORDS_PER_SECOND FEATURES. The features may contain "lz4", "keys" and "transactions"; everything else is at
  * its default. It prints "ready". For each line with a number of milliseconds, it prints "done NAME=NUMBER..." about the
- * records that the group reads in that time.
+ * records that are written in that time, and about those that the group reads. An overloaded broker serves fewer of these.
  */
 public final class Mix {
+    private static final Pattern TOPICS = Pattern.compile("mix-.*");
     private static final int RECORD_BYTES = 1000;
     private static final int KEYS = 20_000;
     private static final int MAX_MILLIS = 120_000;
@@ -30,9 +34,21 @@ public final class Mix {
 
     /** The number of records for each time from the producer to the consumer, in milliseconds. */
     private final long[] latencies = new long[MAX_MILLIS + 1];
-    private volatile Exception failure;
+    private final AtomicLong acknowledged = new AtomicLong();
+    /** The partitions that another program writes to, without transactions. Their end offsets count its records. */
+    private final List<TopicPartition> otherPartitions;
+    private final KafkaConsumer<byte[], byte[]> observer;
+    private volatile Throwable failure;
 
-    private Mix() { }
+    private Mix(String bootstrap, List<String> arguments) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap);
+        observer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+        otherPartitions = observer.listTopics().values().stream()
+                .flatMap(List::stream)
+                .filter(partition -> TOPICS.matcher(partition.topic()).matches() && !arguments.contains(partition.topic()))
+                .map(partition -> new TopicPartition(partition.topic(), partition.partition()))
+                .toList();
+    }
 
     /** Work on a thread of its own. */
     private interface Task {
@@ -40,8 +56,8 @@ public final class Mix {
     }
 
     public static void main(String[] arguments) throws Exception {
-        Mix mix = new Mix();
         String bootstrap = arguments[0];
+        Mix mix = new Mix(bootstrap, List.of(arguments));
         mix.startConsumer(bootstrap);
         for (int next = 1; next < arguments.length; next += 3) {
             String[] words = Arrays.copyOfRange(arguments, next, next + 3);
@@ -58,7 +74,7 @@ public final class Mix {
         Thread thread = new Thread(() -> {
             try {
                 task.run();
-            } catch (Exception error) {
+            } catch (Exception | OutOfMemoryError error) {
                 failure = error;
             }
         });
@@ -70,7 +86,7 @@ public final class Mix {
     private void startConsumer(String bootstrap) {
         Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "group.id", "mix");
         var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
-        consumer.subscribe(Pattern.compile("mix-.*"));
+        consumer.subscribe(TOPICS);
         while (consumer.assignment().isEmpty()) {
             consumer.poll(Duration.ofMillis(100));
         }
@@ -119,6 +135,8 @@ public final class Mix {
                 producer.send(new ProducerRecord<>(topic, key, values[(int) (sent % values.length)]), (done, error) -> {
                     if (error != null) {
                         failure = error;
+                    } else {
+                        acknowledged.incrementAndGet();
                     }
                 });
                 if (hasTransactions && System.nanoTime() - committed > TRANSACTION_NANOS) {
@@ -130,20 +148,29 @@ public final class Mix {
         }
     }
 
+    private long writtenRecords() {
+        long others = observer.endOffsets(otherPartitions).values().stream().mapToLong(Long::longValue).sum();
+        return others + acknowledged.get();
+    }
+
     private String measure(long millis) throws InterruptedException {
+        long writtenBefore = writtenRecords();
+        long begun = System.nanoTime();
         synchronized (this) {
             Arrays.fill(latencies, 0);
         }
         Thread.sleep(millis);
-        return failure != null ? "error " + failure.toString().replace('\n', ' ') : report(millis);
+        long written = writtenRecords() - writtenBefore;
+        double seconds = (System.nanoTime() - begun) / 1e9;
+        return failure != null ? "error " + failure.toString().replace('\n', ' ') : report(written, seconds);
     }
 
-    private synchronized String report(long millis) {
-        long records = Arrays.stream(latencies).sum();
+    private synchronized String report(long written, double seconds) {
+        long read = Arrays.stream(latencies).sum();
         return String.format(
                 Locale.ROOT,
-                "done requests=%d records=%d bytes=%d seconds=%f p50=%d p99=%d",
-                records, records, records * RECORD_BYTES, millis / 1e3, microsOf(records / 2), microsOf(records * 99 / 100));
+                "done requests=%d records=%d bytes=%d consumed=%d seconds=%f p50=%d p99=%d",
+                written, written, written * RECORD_BYTES, read * RECORD_BYTES, seconds, microsOf(read / 2), microsOf(read * 99 / 100));
     }
 
     /** The latency of the record with this rank, rounded up to a millisecond. */
