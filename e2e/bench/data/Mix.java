@@ -22,7 +22,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * The Java producers of a mix, and a group that tails all of its topics. Arguments: BOOTSTRAP, and for each producer
  * TOPIC RECORDS_PER_SECOND FEATURES. The features may contain "lz4", "keys" and "transactions"; everything else is at
  * its default. It prints "ready". For each line with a number of milliseconds, it prints "done NAME=NUMBER..." about the
- * records that are written in that time, and about those that the group reads. An overloaded broker serves fewer of these.
+ * records that are written in that time, and about those that the group reads, which are fewer if it falls behind.
  */
 public final class Mix {
     private static final Pattern TOPICS = Pattern.compile("mix-.*");
