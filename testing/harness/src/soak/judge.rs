@@ -64,8 +64,9 @@ pub(super) fn failures(options: &Options, samples: &[Sample]) -> Vec<String> {
         failures.push(format!("p99 grew from {early:.1} ms in the first third to {late:.1} ms in the last"));
     }
     for node in 0..last.brokers.resident_bytes.len() {
-        let [_, middle, late] = thirds.map(|third| sample::median_resident_bytes(third, node));
-        if late <= 0.0 {
+        let [_, middle, late] = thirds.map(|third| sample::mean_resident_bytes(third, node));
+        // A missing figure would lower the mean, and could hide growth.
+        if samples.iter().any(|sample| sample.brokers.resident_bytes[node] <= 0.0) {
             failures.push(format!("the memory of node {} was not measured", node + 1));
         } else if late > MAX_MEMORY_GROWTH * middle + MEMORY_NOISE_BYTES {
             failures.push(format!(
@@ -143,6 +144,25 @@ mod tests {
         expect("1 of 2 deletions by retention", |last| last.load.retentions = 1);
         expect("19000 of 20000 MB", |last| last.load.produced_bytes = 19.0 * GB);
         expect("1790 of 1800 seconds", |last| last.load.seconds = 1790.0);
+    }
+
+    #[test]
+    fn a_flush_that_runs_half_of_the_time_is_no_leak_and_hides_none() {
+        let options = CommandLine::parse_from(["soak"]).options;
+        let verdict = |leak_per_sample: f64| {
+            let mut samples = Vec::new();
+            for (third, flushing) in [(1, 23), (2, 25), (3, 33)] {
+                for index in 0..60 {
+                    let buffer = if index < flushing { 128.0 * MB } else { 0.0 };
+                    let mut sample = healthy(third);
+                    sample.brokers.resident_bytes[0] += buffer + leak_per_sample * samples.len() as f64;
+                    samples.push(sample);
+                }
+            }
+            failures(&options, &samples).join("; ")
+        };
+        assert_eq!(verdict(0.0), "");
+        assert!(verdict(MB).contains("node 1 grew"));
     }
 
     #[test]

@@ -114,9 +114,9 @@ pub(super) fn summary(samples: &[Sample]) -> Vec<String> {
         ));
     }
     for node in 0..brokers.resident_bytes.len() {
-        let medians = megabytes(&thirds.map(|third| sample::median_resident_bytes(third, node)));
+        let means = megabytes(&thirds.map(|third| sample::mean_resident_bytes(third, node)));
         let highest = peak(&|sample| sample.brokers.resident_bytes[node]) / MB;
-        lines.push(format!("RSS of node {}: median by thirds {medians} MB, peak {highest:.0} MB", node + 1));
+        lines.push(format!("RSS of node {}: mean by thirds {means} MB, peak {highest:.0} MB", node + 1));
     }
     lines
 }

@@ -87,9 +87,8 @@ pub(super) fn latencies(samples: &[Sample]) -> Latencies {
     all
 }
 
-/// The median ignores the buffers of the jobs that happen to run.
-pub(super) fn median_resident_bytes(samples: &[Sample], node: usize) -> f64 {
-    let mut figures: Vec<f64> = samples.iter().map(|sample| sample.brokers.resident_bytes[node]).collect();
-    figures.sort_by(f64::total_cmp);
-    figures.get(figures.len() / 2).copied().unwrap_or(0.0)
+/// A flush holds up to 128 MiB while it runs. If it runs about half of the time, a median jumps by that much by chance.
+pub(super) fn mean_resident_bytes(samples: &[Sample], node: usize) -> f64 {
+    let sum: f64 = samples.iter().map(|sample| sample.brokers.resident_bytes[node]).sum();
+    sum / samples.len().max(1) as f64
 }
