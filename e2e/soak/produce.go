@@ -47,7 +47,7 @@ func (pr *producer) run(ctx context.Context, bytesPerSecond float64, begun time.
 		elapsed := time.Since(begun).Seconds()
 		if bytesPerSecond == 0 {
 			for range (*windowBytes - pr.load.lagRecords()*recordBytes) / burstBytes {
-				// The soak runs at half this rate. Doubling the limits of the topics gives both the same mix.
+				// A soak on a disk runs at half this rate. Doubling the limits of the topics gives both the same mix.
 				pr.sendBurst(pr.nextPartition(2*elapsed), time.Now())
 			}
 		}

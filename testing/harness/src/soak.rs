@@ -28,13 +28,13 @@ pub struct Options {
     /// The brokers.
     #[arg(long, value_enum, default_value = "disk")]
     against: Target,
-    /// MB per second [default: half the sustainable rate, which is measured first; 8 with --kill].
+    /// MB per second [default: half the measured sustainable rate, or a quarter in a cluster; 8 with --kill].
     #[arg(long)]
     rate: Option<f64>,
     /// Produce for at least this long [default: 30; 3 with --kill].
     #[arg(long)]
     minutes: Option<f64>,
-    /// Produce at least this much [default: 20; 0 with --kill].
+    /// Produce at least this much [default: 20, or 10 in a cluster; 0 with --kill].
     #[arg(long)]
     gigabytes: Option<f64>,
     /// How often merges, retention and compaction must each have run.
@@ -82,7 +82,8 @@ impl Options {
     }
 
     fn min_bytes(&self) -> f64 {
-        GB * self.gigabytes.unwrap_or(if self.kill { 0.0 } else { 20.0 })
+        let usual = if self.against == Target::Cluster { 10.0 } else { 20.0 };
+        GB * self.gigabytes.unwrap_or(if self.kill { 0.0 } else { usual })
     }
 }
 
@@ -107,11 +108,14 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     Subject::remove_leftover_volume(&process::root().join("target").join(&name));
     let folder = files::fresh_folder(&name)?;
     let soak = Soak { options, program: clients::build(&folder)? };
-    let rate = match options.rate.or(options.kill.then_some(8.0)) {
-        Some(rate) => rate * MB,
-        None => soak.measure_sustainable_rate(&folder.join("calibration"))? / 2.0,
+    let (rate, origin) = match options.rate.or(options.kill.then_some(8.0)) {
+        Some(rate) => (rate * MB, String::new()),
+        None => {
+            let sustainable = soak.measure_sustainable_rate(&folder.join("calibration"))?;
+            let origin = format!(", of a sustainable {:.1} MB/s", sustainable / MB);
+            (sustainable * options.against.load_share(), origin)
+        }
     };
-    let origin = if options.rate.is_none() && !options.kill { ", half the sustainable rate" } else { "" };
     let title = format!("Soak ({case}) at {:.1} MB/s{origin}", rate / MB);
     println!("{title}; the output is in {}", folder.display());
 

@@ -45,6 +45,12 @@ impl Target {
         }
     }
 
+    /// The share of the sustainable rate at which a soak runs. That rate is measured before compaction and catch-ups
+    /// begin. A cluster's store needs much CPU time for both, and without it latency measures the queue for the CPU.
+    pub(super) fn load_share(self) -> f64 {
+        if self == Target::Cluster { 0.25 } else { 0.5 }
+    }
+
     /// The bytes in flight while the rate is measured. A cluster needs more to cover the latency of its store.
     pub(super) fn window_bytes(self) -> u64 {
         if self == Target::Cluster { 48 << 20 } else { 16 << 20 }
