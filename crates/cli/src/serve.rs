@@ -11,7 +11,7 @@ mod volumes;
 
 pub(crate) use flags::ServeArgs;
 
-use crate::output::terminal::{last_output, say};
+use crate::output::terminal::say_last;
 use logging::{LogFormat, Logging};
 use ottla_node::{BadConfig, Config};
 use ottla_wire::explain::escape_lines;
@@ -44,7 +44,7 @@ pub(crate) fn run(args: &ServeArgs, started: Instant) -> ExitCode {
         Ok(runtime) => {
             runtime.block_on(roles::serve(&config, &logging, started)).err().unwrap_or(ExitCode::SUCCESS)
         }
-        Err(error) => failed(format!("cannot start: {error}")),
+        Err(error) => failed(&format!("cannot start: {error}")),
     }
 }
 
@@ -53,8 +53,8 @@ fn refused(error: BadConfig) -> ExitCode {
     ExitCode::from(BAD_CONFIG)
 }
 
-fn failed(why: String) -> ExitCode {
-    last_output(move || say(why));
+fn failed(why: &str) -> ExitCode {
+    say_last(why);
     ExitCode::FAILURE
 }
 

@@ -12,8 +12,23 @@ const LAST_WAIT: Duration = Duration::from_secs(2);
 
 /// Prints a sentence of this program on standard error.
 pub(crate) fn say(text: impl AsRef<str>) {
+    print_line(&sentence(text.as_ref()));
+}
+
+/// Prints the sentence with which a process ends, and gives up if standard error is not read.
+pub(crate) fn say_last(text: &str) {
+    // Advice is slow to complete on a starved CPU, so that must not count against the time limit.
+    let line = sentence(text);
+    last_output(move || print_line(&line));
+}
+
+fn sentence(text: &str) -> String {
+    format!("ottla: {}", escape_line(&with_connection(text)))
+}
+
+fn print_line(line: &str) {
     // `eprintln!` panics if the reader has closed standard error.
-    let _ = writeln!(io::stderr(), "ottla: {}", escape_line(&with_connection(text.as_ref())));
+    let _ = writeln!(io::stderr(), "{line}");
 }
 
 /// Asks the user at the terminal whether to continue. False without a terminal.

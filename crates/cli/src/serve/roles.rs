@@ -29,7 +29,7 @@ pub(super) async fn serve(config: &Config, logging: &Logging, mut started: Insta
         let broker = match start {
             Ok(broker) => broker,
             Err(StartError::Config(error)) => return Err(refused(error)),
-            Err(error) => return Err(failed(error.to_string())),
+            Err(error) => return Err(failed(&error.to_string())),
         };
         if let Some(loggers) = broker.loggers() {
             logging.attach(loggers);
@@ -48,7 +48,7 @@ pub(super) async fn serve(config: &Config, logging: &Logging, mut started: Insta
         previous = Some(broker);
         started = Instant::now();
     };
-    outcome.map_err(|failure| failed(format!("{failure}; find the cause before restarting")))
+    outcome.map_err(|failure| failed(&format!("{failure}; find the cause before restarting")))
 }
 
 /// Starts the broker on a thread of its own, because the start may last until the process ends.
