@@ -17,30 +17,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// Without a rate, this limits the bytes that are produced and not yet consumed.
+const windowBytes = 16 << 20
+
 var (
 	brokers     = flag.String("brokers", "", "bootstrap addresses, separated by commas")
 	rate        = flag.Float64("rate", 0, "bytes per second; 0 produces as fast as the consumers follow")
-	windowBytes = flag.Int64("window", 16<<20, "without a rate, the limit of bytes that are produced and not yet consumed")
 	short       = flag.Bool("short", false, "size the topics for a run of a few minutes")
 	pauseLength = flag.Duration("pause", 0, "a further consumer pauses repeatedly for this long")
-	proxyPort   = flag.Int("proxy-port", 0, "only be a proxy, on this port of 127.0.0.1")
-	storePort   = flag.Int("store-port", 0, "the port of 127.0.0.1 behind the proxy")
-	storeDelay  = flag.Duration("delay", 0, "how long the proxy holds each request")
 )
 
 func main() {
 	flag.Parse()
-	switch {
-	case *proxyPort != 0:
-		go writeBackContinuously()
-		must(serveProxy(*proxyPort, *storePort, *storeDelay))
-	case *brokers != "":
-		// The clients share their cores with the broker, so they trade memory for fewer collections.
-		debug.SetGCPercent(400)
-		soak(newWorkload(*rate, *short))
-	default:
-		log.Fatal("give -brokers or -proxy-port")
+	if *brokers == "" {
+		log.Fatal("give -brokers")
 	}
+	// The clients share their cores with the broker, so they trade memory for fewer collections.
+	debug.SetGCPercent(400)
+	soak(newWorkload(*rate, *short))
 }
 
 func soak(load *workload) {

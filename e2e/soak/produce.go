@@ -46,8 +46,8 @@ func (pr *producer) run(ctx context.Context, bytesPerSecond float64, begun time.
 	for pause(ctx, 2*time.Millisecond) {
 		elapsed := time.Since(begun).Seconds()
 		if bytesPerSecond == 0 {
-			for range (*windowBytes - pr.load.lagRecords()*recordBytes) / burstBytes {
-				// A soak on a disk runs at half this rate. Doubling the limits of the topics gives both the same mix.
+			for range (windowBytes - pr.load.lagRecords()*recordBytes) / burstBytes {
+				// The soak runs at half this rate. Doubling the limits of the topics gives both the same mix.
 				pr.sendBurst(pr.nextPartition(2*elapsed), time.Now())
 			}
 		}

@@ -28,13 +28,13 @@ pub struct Options {
     /// The brokers.
     #[arg(long, value_enum, default_value = "disk")]
     against: Target,
-    /// MB per second [default: half the measured sustainable rate, or a quarter in a cluster; 8 with --kill].
+    /// MB per second [default: half the sustainable rate, which is measured first; 12 in a cluster; 8 with --kill].
     #[arg(long)]
     rate: Option<f64>,
     /// Produce for at least this long [default: 30; 3 with --kill].
     #[arg(long)]
     minutes: Option<f64>,
-    /// Produce at least this much [default: 20, or 10 in a cluster; 0 with --kill].
+    /// Produce at least this much [default: 20; 0 with --kill].
     #[arg(long)]
     gigabytes: Option<f64>,
     /// How often merges, retention and compaction must each have run.
@@ -43,9 +43,9 @@ pub struct Options {
     /// Stop producing after this long, and fail if a minimum is not reached [default: three times --minutes].
     #[arg(long)]
     max_minutes: Option<f64>,
-    /// Fail as soon as the data takes more disk space than this.
-    #[arg(long, default_value_t = 30.0)]
-    max_space_gigabytes: f64,
+    /// Fail as soon as the data takes more space than this [default: 30; 18 in a cluster, whose store is in memory].
+    #[arg(long)]
+    max_space_gigabytes: Option<f64>,
     /// Give Ottla small limits, and `kill -9` it during its jobs. Latency and memory are not judged.
     #[arg(long)]
     kill: bool,
@@ -68,6 +68,16 @@ impl Options {
         format!("{}{throttled}{varied}{kill}", self.against.name())
     }
 
+    /// MB per second, unless the rate is to be measured. That of a cluster is limited by the memory for its store.
+    fn fixed_rate(&self) -> Option<f64> {
+        let is_cluster = self.against == Target::Cluster;
+        self.rate.or(self.kill.then_some(8.0)).or(is_cluster.then_some(12.0))
+    }
+
+    fn max_space_bytes(&self) -> f64 {
+        GB * self.max_space_gigabytes.unwrap_or(if self.against == Target::Cluster { 18.0 } else { 30.0 })
+    }
+
     fn min_seconds(&self) -> f64 {
         60.0 * self.minutes.unwrap_or(if self.kill { 3.0 } else { 30.0 })
     }
@@ -82,8 +92,7 @@ impl Options {
     }
 
     fn min_bytes(&self) -> f64 {
-        let usual = if self.against == Target::Cluster { 10.0 } else { 20.0 };
-        GB * self.gigabytes.unwrap_or(if self.kill { 0.0 } else { usual })
+        GB * self.gigabytes.unwrap_or(if self.kill { 0.0 } else { 20.0 })
     }
 }
 
@@ -108,14 +117,11 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     Subject::remove_leftover_volume(&process::root().join("target").join(&name));
     let folder = files::fresh_folder(&name)?;
     let soak = Soak { options, program: clients::build(&folder)? };
-    let (rate, origin) = match options.rate.or(options.kill.then_some(8.0)) {
-        Some(rate) => (rate * MB, String::new()),
-        None => {
-            let sustainable = soak.measure_sustainable_rate(&folder.join("calibration"))?;
-            let origin = format!(", of a sustainable {:.1} MB/s", sustainable / MB);
-            (sustainable * options.against.load_share(), origin)
-        }
+    let rate = match options.fixed_rate() {
+        Some(rate) => rate * MB,
+        None => soak.measure_sustainable_rate(&folder.join("calibration"))? / 2.0,
     };
+    let origin = if options.fixed_rate().is_none() { ", half the sustainable rate" } else { "" };
     let title = format!("Soak ({case}) at {:.1} MB/s{origin}", rate / MB);
     println!("{title}; the output is in {}", folder.display());
 
@@ -148,9 +154,8 @@ impl Soak<'_> {
     /// Returns the bytes per second that brokers of their own take while the consumers keep up.
     fn measure_sustainable_rate(&self, folder: &Path) -> Result<f64, String> {
         println!("Measuring the sustainable rate");
-        let mut subject = Subject::start(self.options, &self.program, folder)?;
-        let flags = [format!("-window={}", self.options.against.window_bytes())];
-        let mut clients = Clients::start(&self.program, &subject, &flags)?;
+        let mut subject = Subject::start(self.options, folder)?;
+        let mut clients = Clients::start(&self.program, &subject, &[])?;
         let mut samples = Vec::new();
         loop {
             self.watch(&mut subject, &mut clients, &mut samples)?;
@@ -168,7 +173,7 @@ impl Soak<'_> {
         let options = self.options;
         // Linux would write back the output of a recent build 30 s later, in one burst that holds up the log's syncs.
         rustix::fs::sync();
-        let mut subject = Subject::start(options, &self.program, folder)?;
+        let mut subject = Subject::start(options, folder)?;
         let flags = [
             format!("-rate={rate}"),
             format!("-short={}", options.kill),
@@ -212,7 +217,7 @@ impl Soak<'_> {
         report::append_csv(&subject.deployment.folder.join("samples.csv"), &sample)?;
         let gigabytes = sample.brokers.space_bytes / GB;
         samples.push(sample);
-        if gigabytes > self.options.max_space_gigabytes {
+        if gigabytes * GB > self.options.max_space_bytes() {
             return Err(format!("the data takes {gigabytes:.1} GB, more than --max-space-gigabytes"));
         }
         Ok(())

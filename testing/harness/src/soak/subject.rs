@@ -1,19 +1,20 @@
 //! The brokers of a soak, and what they use of the machine.
 
+use super::Options;
 use super::metrics::Metrics;
 use super::sample::Brokers;
-use super::{GB, Options};
 use crate::files;
-use crate::launch::{Deployment, Layout, Node, Program, Storage};
-use crate::process::{Guard, ReservedPort};
+use crate::launch::{Deployment, Layout, Node, Program};
 use crate::throttled_volume::{Device, FileSystem};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 /// The folder of a broker that is not part of a cluster.
 const SINGLE_NODE: &str = "node-1";
+
+/// How long each request to a cluster's store takes.
+const STORE_DELAY: Duration = Duration::from_millis(30);
 
 /// With these, every kind of job runs many times within three minutes.
 const SMALL_LIMITS: [(&str, u64); 7] = [
@@ -30,7 +31,7 @@ const SMALL_LIMITS: [(&str, u64); 7] = [
 pub(super) enum Target {
     /// One node of Ottla with a data folder.
     Disk,
-    /// Three nodes of Ottla on a bucket whose requests take 30 ms longer.
+    /// Three nodes of Ottla on a store in memory whose requests take 30 ms.
     Cluster,
     /// One node of Apache Kafka. Latency and memory are not judged.
     Kafka,
@@ -44,34 +45,6 @@ impl Target {
             Target::Kafka => "kafka",
         }
     }
-
-    /// The share of the sustainable rate at which a soak runs. That rate is measured before compaction and catch-ups
-    /// begin. A cluster's store needs much CPU time for both, and without it latency measures the queue for the CPU.
-    pub(super) fn load_share(self) -> f64 {
-        if self == Target::Cluster { 0.25 } else { 0.5 }
-    }
-
-    /// The bytes in flight while the rate is measured. A cluster needs more to cover the latency of its store.
-    pub(super) fn window_bytes(self) -> u64 {
-        if self == Target::Cluster { 48 << 20 } else { 16 << 20 }
-    }
-}
-
-struct DelayedStore {
-    _proxy: Guard,
-    port: ReservedPort,
-}
-
-impl DelayedStore {
-    fn start(program: &Path, store_port: u16) -> Result<DelayedStore, String> {
-        let port = ReservedPort::new()?;
-        let mut command = Command::new(program);
-        command.arg(format!("-proxy-port={}", port.number));
-        command.arg(format!("-store-port={store_port}")).arg("-delay=30ms");
-        let mut proxy = Guard::start(&mut command)?;
-        proxy.await_port(Duration::from_secs(30), port.number).map_err(|why| format!("the proxy {why}"))?;
-        Ok(DelayedStore { _proxy: proxy, port })
-    }
 }
 
 /// Dropping this ends the processes and removes their data. Their logs stay.
@@ -79,29 +52,30 @@ pub(super) struct Subject {
     pub(super) deployment: Deployment,
     pub(super) metrics: Metrics,
     pub(super) kills: usize,
-    store: Option<DelayedStore>,
+    target: Target,
     pub(super) volume: Option<Device>,
     data: PathBuf,
 }
 
 impl Subject {
-    pub(super) fn start(options: &Options, clients: &Path, folder: &Path) -> Result<Subject, String> {
+    pub(super) fn start(options: &Options, folder: &Path) -> Result<Subject, String> {
         let program = Program::named(options.against.name(), None)?;
-        let is_cluster = options.against == Target::Cluster;
-        let layout = if is_cluster { Layout::Bucket(3) } else { Layout::Folder };
-        let deployment = Deployment::builder(layout, folder).program(&program).build()?;
-        let data = if is_cluster { folder.join("store") } else { deployment.nodes[0].data() };
-        let store = is_cluster.then(|| DelayedStore::start(clients, deployment.store_port())).transpose()?;
+        let target = options.against;
+        let builder = if target == Target::Cluster {
+            // A store on the disk would take more CPU time than the brokers, and its stalls would count against them.
+            Deployment::builder(Layout::Bucket(3), folder).store_in_memory(STORE_DELAY)
+        } else {
+            Deployment::builder(Layout::Folder, folder)
+        };
+        let deployment = builder.program(&program).build()?;
+        let data = deployment.nodes[0].data();
         // With room to spare, because a broker behaves differently on a nearly full disk.
-        let volume_bytes = (1.5 * options.max_space_gigabytes * GB) as u64;
+        let volume_bytes = (1.5 * options.max_space_bytes()) as u64;
         let file_system = if options.varied { FileSystem::Ext4WithDiscard } else { FileSystem::Ext4 };
         let volume =
             options.throttled.then(|| Device::mount(&data, volume_bytes, file_system)).transpose()?;
-        let mut subject = Subject { deployment, metrics: Metrics::default(), kills: 0, store, volume, data };
+        let mut subject = Subject { deployment, metrics: Metrics::default(), kills: 0, target, volume, data };
         for node in &mut subject.deployment.nodes {
-            if let Some(store) = &subject.store {
-                node.storage = Storage::Bucket(store.port.number);
-            }
             if options.against == Target::Kafka {
                 // Kafka frees the space of DeleteRecords only at this check, so its default overfills the disk.
                 node.set([("log.retention.check.interval.ms", 30_000)]);
@@ -131,7 +105,7 @@ impl Subject {
         let resident_bytes = |node| 1024.0 * process_figure(node, "status", "VmRSS:").unwrap_or(0.0);
         let mut brokers = Brokers {
             resident_bytes: self.deployment.nodes.iter().map(resident_bytes).collect(),
-            space_bytes: allocated_bytes(&self.data) as f64,
+            space_bytes: self.space_bytes() as f64,
             kills: self.kills,
             ..self.metrics.observe()
         };
@@ -144,12 +118,19 @@ impl Subject {
         }
         brokers
     }
+
+    fn space_bytes(&self) -> u64 {
+        if self.target == Target::Cluster {
+            self.deployment.memory_store().objects().values().map(|object| object.len() as u64).sum()
+        } else {
+            allocated_bytes(&self.data)
+        }
+    }
 }
 
 impl Drop for Subject {
     fn drop(&mut self) {
         self.deployment.kill_all();
-        self.store = None;
         self.volume = None;
         if let Err(error) = files::remove_folder(&self.data) {
             eprintln!("{error}");
