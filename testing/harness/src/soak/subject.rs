@@ -62,7 +62,7 @@ impl Subject {
         let program = Program::named(options.against.name(), None)?;
         let target = options.against;
         let builder = if target == Target::Cluster {
-            // A store on the disk would take more CPU time than the brokers, and its stalls would count against them.
+            // A store on the disk would take as much CPU as the brokers, and its stalls would count against them.
             Deployment::builder(Layout::Bucket(3), folder).store_in_memory(STORE_DELAY)
         } else {
             Deployment::builder(Layout::Folder, folder)
