@@ -65,6 +65,8 @@ def application_deletes_its_rows(world):
     world.settings["message.max.bytes"] = 4 << 20
     world.begin()
     world.db.sql("DROP TRIGGER ottla_guard ON outbox")
+    # The relay starts over when it sees that. A missing row counts only if the current attempt has published it.
+    assert "cleanup job" in world.await_finding("outbox-unprotected")
     large = "SELECT string_agg(md5(n::text), '') FROM generate_series(1, 65536) n"
     world.db.sql(f"{INSERT} VALUES ('order', 'k', to_jsonb(({large}))); UPDATE outbox SET type = 'x'; DELETE FROM outbox")
     world.expect([world.db.value(large)])
