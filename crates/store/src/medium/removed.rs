@@ -14,7 +14,9 @@ impl RemovedFile {
             // A file that still has a name may be part of an operator's copy of the folder, made with hard links.
             Ok(metadata) if !may_have_name(&metadata) => {
                 let remaining = metadata.len().saturating_sub(len);
-                self.0.set_len(remaining).is_ok() && remaining > 0
+                // A journal defers the discards until it commits. Without the sync, it would issue those of hundreds
+                // of steps at once. The last step needs none, so that small files stay cheap to remove.
+                self.0.set_len(remaining).is_ok() && remaining > 0 && self.0.sync_data().is_ok()
             }
             _ => false,
         }
